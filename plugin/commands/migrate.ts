@@ -12,6 +12,9 @@ import { plain, type Terminal } from './common/terminal.ts'
 const HELP =
   'Creates and updates the tables and triggers that the client for Node.js needs in the database of a service. Run this command after your own migrations. You can safely run it more than once.'
 
+const LOSES_INSERT_ID =
+  'With any trigger, the server reports a wrong insertId for a statement that calls LAST_INSERT_ID(expr), as the upserts of ORMs do. Only pools from seata.at() repair that. If another program relies on this id, that rules AT out for these tables'
+
 type Flags = { mode: MigrateOptions['mode']; print?: boolean; format?: Format; adaptTriggers?: boolean }
 
 export function defineMigrate(command: Command, { terminal }: Context): void {
@@ -40,13 +43,13 @@ export function defineMigrate(command: Command, { terminal }: Context): void {
           for (const warning of await checkXa(databaseOf(pool))) terminal.print(`WARNING    ${warning}`)
           terminal.print('The database is ready for XA')
         } else if (mode === 'tcc') terminal.print("The client's tables are ready, and no triggers were added")
-        else printAt(terminal, await checkDatabase(pool))
+        else printAt(terminal, await checkDatabase(pool), url)
         if (!isPostgres(url)) terminal.print(`Tell your migration tool to ignore: ${OWN_TABLES.join(', ')}`)
       })
     )
 }
 
-function printAt(terminal: Terminal, findings: Findings): void {
+function printAt(terminal: Terminal, findings: Findings, url: string): void {
   printFindings(terminal, findings)
   const names = findings.withTriggers
   if (names.length === 0) return
@@ -54,4 +57,5 @@ function printAt(terminal: Terminal, findings: Findings): void {
   terminal.print(
     'If no service uses AT, apply the SQL from "fastify-seata at-sql URL --remove", and use --mode tcc or xa'
   )
+  if (!isPostgres(url)) terminal.print(`WARNING    ${LOSES_INSERT_ID}`)
 }

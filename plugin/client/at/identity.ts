@@ -13,6 +13,9 @@ const MAX_LOG_IDS = 100
 /** Java gives each schema of a PostgreSQL database its own resource id. */
 const SCHEMA_PARAMETER = /\?currentSchema=.*/
 
+export const ONE_POOL =
+  'Within one service, all code must share one wrapped pool for each database, and name the schema in its SQL if there are several'
+
 export class Identity {
   readonly #schema: Schema
   readonly #resourceId: string
@@ -96,6 +99,6 @@ function otherId(own: ResourceRecord, recorded: ResourceRecord, undoLog: string)
   const isWhole = hash('sha256', recorded.shown) === recorded.digest
   return invalidOption(
     'resourceId',
-    `"${recorded.shown}"${isWhole ? '' : ' with its login'}, which is the id in use for this database, and not "${own.shown}": services with different ids do not see each other's locks. To give a copy of a database its own id, or to change the id, let its transactions end, stop its services, and run: ${resourceRemovalSql(undoLog)}`
+    `"${recorded.shown}"${isWhole ? '' : ' with its login'}, which is the id in use for this database, and not "${own.shown}": services with different ids do not see each other's locks. ${ONE_POOL}. To give a copy of a database its own id, or to change the id, let its transactions end, stop its services, and run: ${resourceRemovalSql(undoLog)}`
   )
 }

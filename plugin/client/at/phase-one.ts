@@ -7,7 +7,6 @@ import type { NewBranch, Resources } from '../connection/resource.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
 import { readSql } from '../databases/sql/sql.ts'
 import { isLockCheck, type ManagedTransaction, type Transactions } from '../transactions/transaction.ts'
-import type { Prisma } from '../wrapping/prisma.ts'
 import {
   type Change,
   decodeChanges,
@@ -24,6 +23,7 @@ import { lockKeysOf, rowsIn } from './common/lock-keys.ts'
 import type { AtSettings, RowKey } from './definitions.ts'
 import type { Identity } from './identity.ts'
 import { LockQueries } from './lock-queries.ts'
+import { setsInsertId } from './mysql/insert-id.ts'
 import { RowWaits } from './row-waits.ts'
 import type { Schema } from './schema.ts'
 import { markVersions } from './versions.ts'
@@ -40,7 +40,6 @@ export interface AtParts {
   readonly identity: Identity
   readonly transactions: Transactions
   readonly resources: Resources
-  readonly prisma: Prisma
   readonly locals: LocalTransactions
   readonly poolSize: number
   readonly log: Logger
@@ -82,6 +81,10 @@ export class PhaseOne implements Branches {
     return read.mayWriteRows || read.leavesOpen ? transactions.standingLockCheck : undefined
   }
 
+  needsRepair(sql: string): boolean {
+    return this.#parts.schema.dialect === 'mysql' && setsInsertId(sql)
+  }
+
   /**
    * Warns once of a locking read that commits without a check of global locks. Changing the rows checks their locks. We
    * do not know which rows the query has read, so an update or delete in one of its tables counts as that check.
@@ -105,8 +108,7 @@ export class PhaseOne implements Branches {
     if (isLate && readSql(String(sql), schema.dialect).isWriting) transactions.noteLateWork()
   }
 
-  async ready(transaction: ManagedTransaction): Promise<void> {
-    if (transaction !== this.#parts.transactions.standingLockCheck) this.#parts.prisma.check('SEATA_AT_UNAVAILABLE')
+  async ready(): Promise<void> {
     await this.#parts.schema.installation()
     await this.#parts.identity.load()
   }

@@ -1,6 +1,7 @@
 // Implements `seata.at`: declares a resource for each pool, and maintains it in the background.
 
 import type { Logger } from '../../../tc-core/base/logger.ts'
+import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { untraced } from '../../../tc-core/base/untraced.ts'
 import { invalidOption } from '../common/errors.ts'
 import type { Resources } from '../connection/resource.ts'
@@ -11,7 +12,7 @@ import { jdbcUrlOf, type Wrappers } from '../wrapping/wrappers.ts'
 import { atMode } from './common/connection.ts'
 import { type AtApi, readAtOptions } from './definitions.ts'
 import { driverOf } from './engines.ts'
-import { Identity } from './identity.ts'
+import { Identity, ONE_POOL } from './identity.ts'
 import { type AtParts, PhaseOne } from './phase-one.ts'
 import { PhaseTwo } from './phase-two.ts'
 import { Schema } from './schema.ts'
@@ -50,6 +51,8 @@ export class AtPools {
       const engine = driverOf(pool).engine(this.#databases.of(pool))
       const schema = new Schema(engine, this.#log)
       const resourceId = settings.resourceId ?? jdbcUrlOf(pool)
+      if (this.#wrapped.values().some((other) => other.resourceId === resourceId))
+        throw invalidOption(`the resource ${withoutLogin(resourceId)}`, `declared only once. ${ONE_POOL}`)
       const parts = {
         resourceId,
         settings,
@@ -57,7 +60,6 @@ export class AtPools {
         identity: new Identity(schema, resourceId, settings.sharedWithJava),
         transactions: this.#transactions,
         resources: this.#resources,
-        prisma: this.#wrappers.prisma,
         locals: this.#databases.locals,
         poolSize: engine.pools.app.size,
         log: this.#log

@@ -23,12 +23,14 @@ export interface Branches {
    * it runs outside global transactions.
    */
   lockCheckFor(sql: string): ManagedTransaction | undefined
+  /** Whether our triggers would falsify the result of this statement, even outside of global transactions. */
+  needsRepair(sql: string): boolean
   /** A local transaction with this locking read is about to commit these changes. */
   noteLockingRead(transaction: ManagedTransaction, sql: string, captured: readonly Captured[]): void
   /** Notes a statement that the calling code sends outside of any global transaction. */
   noteOutside(sql: unknown): void
   /** Resolves when all is known that a local transaction would otherwise need another connection for. */
-  ready(transaction: ManagedTransaction): Promise<void>
+  ready(): Promise<void>
   /** See `Schema.isInstalled`. */
   isInstalled(isInDoubt?: boolean): Promise<boolean>
   /**
@@ -86,7 +88,7 @@ class AtConnection implements Interceptor {
   passes(sql: string, isStream = false): boolean {
     if (this.#queued > 0 || this.owner || this.#branches.current()) return false
     if (this.#lockCheckFor(sql) && !(isStream && isQuery(readSql(sql, this.#dialect)))) return false
-    if (this.#capture.editFor?.(sql)) return false
+    if (this.#capture.editFor?.(sql) || this.#branches.needsRepair(sql)) return false
     this.#branches.noteOutside(sql)
     this.#notePlain(sql)
     return true
@@ -253,7 +255,7 @@ class AtConnection implements Interceptor {
 
   #sendPlain(sql: string, send: Send): Promise<unknown> {
     this.#notePlain(sql)
-    return send(this.#capture.editFor?.(sql))
+    return this.#capture.sendPlain?.(send, sql) ?? send()
   }
 
   /**
@@ -292,7 +294,7 @@ class AtConnection implements Interceptor {
   }
 
   async #begin(transaction: ManagedTransaction, sql: string): Promise<unknown> {
-    await this.#branches.ready(transaction)
+    await this.#branches.ready()
     const result = await this.#orRollback(() => this.#capture.begin(isLockCheck(transaction), sql))
     this.#local = this.#branches.locals.begin(transaction)
     this.#checked = []
@@ -323,7 +325,7 @@ class AtConnection implements Interceptor {
    * repeated, so it holds no row that a rollback of the other transaction would need.
    */
   async #alone(transaction: ManagedTransaction, sql: string, send: Send, retries: boolean): Promise<unknown> {
-    await this.#branches.ready(transaction)
+    await this.#branches.ready()
     const attempt = (): Promise<unknown> =>
       this.#attempt(transaction, sql, send, true).catch((error) => {
         if (!(error instanceof Unrecordable)) throw error
@@ -417,7 +419,7 @@ export function atMode(branches: Branches, dialect: Dialect, captureOf: (connect
     intercept: (connection) => new AtConnection(captureOf(connection), branches, dialect),
 
     passes(sql) {
-      if (transactionFor(sql)) return false
+      if (transactionFor(sql) || branches.needsRepair(sql)) return false
       branches.noteOutside(sql)
       return true
     },

@@ -106,6 +106,8 @@ export interface Capture {
    * about a statement after which we have sent our own.
    */
   editFor?(sql: string): ((sql: string) => string) | undefined
+  /** Sends a statement outside of our local transactions, if it may need an edit or a repair of its result. */
+  sendPlain?(send: Send, sql: string): Promise<unknown>
   /**
    * Like `send`, but if `check` rejects the statement's changes, the statement fails as if the database had refused it.
    * Final changes that have passed the check are left out of `take`.

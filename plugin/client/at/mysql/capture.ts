@@ -29,6 +29,7 @@ import {
   withDiagnostics
 } from './diagnostics.ts'
 import { hasWrongCascades, outdatedTables, reachableTables } from './final-changes.ts'
+import { keepingInsertId, setsInsertId } from './insert-id.ts'
 import { type Names, namesIn, noNames } from './names.ts'
 import { LOG, REFUSED, STOP_CAPTURE, startCapture, TAKE } from './objects.ts'
 import { imagesBetween } from './recent-images.ts'
@@ -170,10 +171,23 @@ export class MysqlCapture implements Capture {
     return diagnostics && ((text) => withDiagnostics(text, diagnostics))
   }
 
+  sendPlain(send: Send, sql: string): Promise<unknown> {
+    const edit = this.editFor(sql)
+    if (!setsInsertId(sql)) return send(edit)
+    return keepingInsertId(this.#connection, sql, () => this.#keepingDiagnostics(send(edit)))
+  }
+
   async send(send: Send, sql: string, isRecorded = true): Promise<unknown> {
-    const local = this.#alive()
-    if (!local.isFinal || !local.isAlone) return this.#send(send, sql, isRecorded, false)
-    const result = await this.#send(send, sql, isRecorded, true)
+    const { isFinal, isAlone } = this.#alive()
+    return keepingInsertId(this.#connection, sql, () =>
+      isFinal && isAlone
+        ? this.#keepingDiagnostics(this.#send(send, sql, isRecorded, true))
+        : this.#send(send, sql, isRecorded, false)
+    )
+  }
+
+  async #keepingDiagnostics(running: Promise<unknown>): Promise<unknown> {
+    const result = await running
     this.#diagnostics = diagnosticsIn(result) ?? (await readDiagnostics(this.#connection, result))[0]
     return result
   }
@@ -209,7 +223,11 @@ export class MysqlCapture implements Capture {
     return names
   }
 
-  async sendChecked(send: Send, sql: string, check: Check, isRecorded = true): Promise<unknown> {
+  sendChecked(send: Send, sql: string, check: Check): Promise<unknown> {
+    return keepingInsertId(this.#connection, sql, () => this.#sendChecked(send, sql, check, true))
+  }
+
+  async #sendChecked(send: Send, sql: string, check: Check, isRecorded: boolean): Promise<unknown> {
     const local = this.#alive()
     await this.#resume(local)
     await this.#run('SAVEPOINT seata_check').catch(async (error) =>
@@ -235,7 +253,7 @@ export class MysqlCapture implements Capture {
       // A procedure that fails keeps its earlier changes, which no check has seen.
       if (!local.lostBy && (hasRun || local.isFinal)) await this.#undoStatement(local, error)
       else local.checked = await this.#countImages().catch(() => local.checked)
-      if (error instanceof Unrecordable) return await this.sendChecked(send, sql, check, false)
+      if (error instanceof Unrecordable) return await this.#sendChecked(send, sql, check, false)
       this.#diagnostics = diagnosticsOf(error)
       throw error
     } finally {

@@ -135,3 +135,18 @@ longAtTest(
   },
   'postgres'
 )
+
+atTest(
+  'with either id, a second pool of one database is told to share the first',
+  async (t, database) => {
+    await database.migrate(STOCK)
+    const { api, pools } = await database.service({ resourceId: 'a' })
+    const advice = { code: 'SEATA_OPTION_INVALID', message: /share one wrapped pool/ }
+    t.throws(() => api.at(database.pool(), { resourceId: 'a' }), advice)
+    api.at(database.pool(), { resourceId: 'b' })
+    await t.throwsAsync(pools.ready(), advice)
+    api.xa(database.pool())
+    t.throws(() => api.xa(database.pool()), advice)
+  },
+  'postgres'
+)

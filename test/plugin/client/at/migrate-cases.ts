@@ -20,7 +20,7 @@ atTest('migrate runs in several processes at once, and again while a transaction
     await database.sql('ALTER TABLE stock ADD note INT; CREATE TABLE loose (n INT)')
     t.regex(
       (await runCommand(['migrate', database.url, '--mode', 'at'])).join('\n'),
-      /^NOT READY .*loose.*\nready .*stock.*\n1 of 2 tables are ready\nThese tables have the triggers of AT mode: \S*stock\S*\nIf no.*(\nTell.*)?$/
+      /^NOT READY .*loose.*\nready .*stock.*\n1 of 2 tables are ready\nThese tables have the triggers of AT mode: \S*stock\S*\nIf no.*(\nWARNING .*insertId.*rules AT out.*\nTell.*)?$/
     )
     await pool.query('UPDATE stock SET note = 1')
   })
