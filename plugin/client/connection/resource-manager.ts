@@ -49,6 +49,7 @@ interface Caller {
 }
 
 export class ResourceManager implements Resources {
+  readonly applicationId: string
   readonly servers: Servers
   readonly phaseTwo: PhaseTwo
   readonly #resources = new Map<string, Resource>()
@@ -62,6 +63,7 @@ export class ResourceManager implements Resources {
 
   constructor(network: Network, caller: Caller) {
     const { settings, runtime } = network
+    this.applicationId = settings.applicationId
     this.phaseTwo = new PhaseTwo(this.#resources, settings, runtime)
     const role = rmRole(settings, () => this.#resources.keys(), this.phaseTwo)
     this.servers = new Servers(role, network)

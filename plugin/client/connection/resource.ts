@@ -42,6 +42,7 @@ export interface NewBranch {
 }
 
 export interface Resources {
+  readonly applicationId: string
   /**
    * Whether a server may roll back the oldest branch first, which is a bug of Seata's server 2.0.0. A row belongs to
    * the first branch that has locked it, so the rollback of an empty branch would then free the row before a later

@@ -4,7 +4,13 @@ import { invalidOption, SeataError } from '../common/errors.ts'
 import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
 import { ownUse } from './plain-pool.ts'
 
+/** The protocol layer of a client. The native client has none. */
+export interface PgWire extends EventEmitter {
+  readonly stream: { destroy(): void }
+}
+
 interface PgClient extends EventEmitter {
+  readonly connection?: PgWire
   query(query: string | object): Promise<{ rows: unknown[][]; rowCount: number | null }>
   release(destroy?: boolean): void
 }
@@ -29,6 +35,11 @@ export function checkPgPool({ Client, options }: PgPool, option: string): void {
   const settings = { ...options, connectionString: undefined, stream: undefined }
   if (Client && new Client(settings).binary)
     throw invalidOption(option, 'a pool without the option binary: set that option in the queries that need it')
+}
+
+/** To follow the client's `end`, which with the option `pipeline` waits for running statements, and keeps their locks. */
+export function closeSocket({ connection }: { readonly connection?: PgWire }): void {
+  connection?.stream.destroy()
 }
 
 const ignore = () => {}
@@ -135,7 +146,11 @@ function connectionOf(client: PgClient): Connection {
         throw error
       }
     },
-    destroy: () => release(true),
+    destroy() {
+      if (isReleased) return
+      release(true)
+      closeSocket(client)
+    },
     closeAtRelease: () => void (mustClose = true),
     release: () => release(mustClose)
   }

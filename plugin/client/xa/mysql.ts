@@ -7,11 +7,14 @@ import { errnoOf, type Queryable, query, type Rows } from '../databases/mysql-dr
 import type { Sql } from '../databases/sql/sql.ts'
 import { unsupported } from '../wrapping/mode.ts'
 import {
+  type Beginning,
   type Begun,
   type BranchKey,
+  type Call,
   checkFence,
   type Direction,
   type Engine,
+  FENCE_ACTION,
   FORMAT,
   fenceStatements,
   isStronger,
@@ -90,7 +93,10 @@ export class MysqlEngine implements Engine {
     return warnings
   }
 
-  async begin(link: Link, key: BranchKey, asked: Level | undefined, lockTimeout: number): Promise<Begun> {
+  async begin(
+    link: Link,
+    { call, key, level: asked, lockTimeout, isWriting }: Beginning & { key: BranchKey }
+  ): Promise<Begun> {
     const id = idOf(key)
     const [[setting, autocommit] = []] = await link.send('SELECT @@transaction_isolation, @@autocommit')
     if (autocommit !== '1') throw unsupported('XA needs connections with autocommit = 1', key)
@@ -99,11 +105,12 @@ export class MysqlEngine implements Engine {
     // an account and then sums its entries would miss some. The reads of SERIALIZABLE are both current and repeatable.
     const repeats = [defaultLevel, asked].some((level) => level && isStronger(level, 'READ COMMITTED'))
     const actual = repeats ? 'SERIALIZABLE' : 'READ COMMITTED'
+    const asWriter = fenceStatements(FENCE_TABLE, key, writerAction(call))
     await link.send(
       // With @@ and without a scope, the level applies only to the next transaction.
       `${limitLockWaits('mysql', lockTimeout)}, @@transaction_isolation = '${actual.replace(' ', '-')}'`,
       `XA START ${id}`,
-      fenceStatements(FENCE_TABLE, key).begin
+      (isWriting ? asWriter : fenceStatements(FENCE_TABLE, key)).begin
     )
     const end = async (verb: string) => {
       await link.send(`XA ${verb} ${id}`)
@@ -113,6 +120,7 @@ export class MysqlEngine implements Engine {
       defaultLevel,
       conflictOf: (_, level = defaultLevel) => conflictOf(actual, level),
       refusalOf: (sql) => this.#refusalOf(sql),
+      markWriter: isWriting ? undefined : () => link.send(asWriter.rename),
       prepare: () => link.send(`XA END ${id}`).then(() => end('PREPARE')),
       // XA END fails after a deadlock.
       rollback: () =>
@@ -121,6 +129,16 @@ export class MysqlEngine implements Engine {
           .catch(() => {})
           .then(() => end('ROLLBACK'))
     }
+  }
+
+  /** A dirty read sees the fence rows of open and prepared branches, and neither takes a lock nor waits for one. */
+  async hasWriter(link: Link, call: Call, own: BranchKey | undefined): Promise<boolean> {
+    const writers = `SELECT branch_id FROM ${FENCE_TABLE} WHERE xid = '${call.xid}' AND action_name = '${writerAction(call)}'`
+    const read = async (level: Level) => (await link.send(`SET TRANSACTION ISOLATION LEVEL ${level}`, writers)).flat()
+    const others = (await read('READ UNCOMMITTED')).filter((id) => id !== String(own?.branchId))
+    if (others.length === 0) return false
+    const committed = await read('READ COMMITTED')
+    return others.some((id) => !committed.includes(id))
   }
 
   #refusalOf(sql: Sql): string | undefined {
@@ -154,6 +172,9 @@ export class MysqlEngine implements Engine {
     return rows?.flatMap(([format, , , name]) => (format === String(FORMAT) ? keysIn(name!) : []))
   }
 }
+
+/** The action in the fence row of a branch that has written. */
+const writerAction = ({ service }: Call): string => `${FENCE_ACTION}:${service}`
 
 function conflictOf(actual: Level, asked: Level): string | undefined {
   if (isStronger(asked, actual))

@@ -1,5 +1,9 @@
 // Refuses the SQL of a request that cannot see what another request of its transaction has written in this service.
+//
+// Three witnesses can know of such a write: the names that our own callers pass on (transactions/writers.ts), this
+// process (`SecondCalls`), and the database (`Witness`), which is asked only where the names are missing.
 import type { ManagedTransaction } from '../transactions/transaction.ts'
+import type { Begun, BranchKey, Call } from './engine.ts'
 
 export const STALE_READ =
   'another call in this transaction has written in this service, and XA hides that work until the commit: let one call do all the work, or set the option independent if this one needs none of it'
@@ -30,5 +34,44 @@ export class SecondCalls {
   forget(call: ManagedTransaction): void {
     const here = this.#writers.get(call.xid)
     if (here?.delete(call) && here.size === 0) this.#writers.delete(call.xid)
+  }
+}
+
+/** Asks the database about the other processes of the service, on behalf of one branch. */
+export class Witness {
+  readonly call: Call
+  /** A branch that our own client has called spends no statement on this. */
+  readonly #maySpend: boolean
+  readonly #hasWriter: (call: Call, own: BranchKey | undefined) => Promise<boolean>
+  #askedAs: 'reader' | 'writer' | undefined
+  #hasRival = false
+
+  constructor(
+    { xid, isLauncher, isCallerOurs, writers }: ManagedTransaction,
+    service: string,
+    hasWriter: (call: Call, own: BranchKey | undefined) => Promise<boolean>
+  ) {
+    this.#maySpend = !isLauncher && !isCallerOurs
+    this.call = { xid, service, mustAsk: this.#maySpend && !writers.isIndependent }
+    this.#hasWriter = hasWriter
+  }
+
+  /**
+   * To be called before each statement. A branch asks before its first statement, and again when it has marked itself
+   * as a writer. So of two parallel writers, at least one finds the other.
+   */
+  async mustRefuse(isWrite: boolean, begun?: Begun, own?: BranchKey): Promise<boolean> {
+    const role = isWrite ? 'writer' : 'reader'
+    if (begun?.hasRival !== undefined) return begun.hasRival
+    if (!this.#maySpend || this.#askedAs === role || this.#askedAs === 'writer') return this.#hasRival
+    if (isWrite) await begun?.markWriter?.()
+    this.#hasRival ||= this.call.mustAsk && (await this.#hasWriter(this.call, own))
+    this.#askedAs = role
+    return this.#hasRival
+  }
+
+  /** A local rollback may have undone the mark. */
+  noteRollback(): void {
+    this.#askedAs &&= 'reader'
   }
 }

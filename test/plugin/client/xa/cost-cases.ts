@@ -12,6 +12,8 @@ const COSTS = {
   postgres: { records: 4, prepares: 3, roundTrips: 15, statements: 27 },
   mysql: { records: 5, prepares: 3, roundTrips: 33, statements: 33 }
 }
+/** Two of the services then ask the database whether an earlier call has written. PostgreSQL does that in passing. */
+const ROUND_TRIPS_WITHOUT_OUR_HEADERS = { postgres: 15, mysql: 37 }
 
 xaTest('the cost of an order over three services', async (t, { service, dialect }) => {
   // Periodic work would add its own statements.
@@ -20,10 +22,14 @@ xaTest('the cost of an order over three services', async (t, { service, dialect 
   timers.mock.restore()
   let id = 0
   const write = (one: any) => one.query(add(++id)).then(() => one.query(add(++id)))
-  const order = () =>
+  const order = (isCallerOurs = true) =>
     services[0]!.api.transaction({}, async ({ xid }) => {
       await services[0]!.local(write)
-      for (const { api, local } of services.slice(1)) await api.join(xid, () => local(write))
+      for (const { api, local } of services.slice(1))
+        await api.join(xid, (joined) => {
+          Object.assign(joined, { isCallerOurs })
+          return local(write)
+        })
     })
   // The first order opens the connections.
   await order()
@@ -37,4 +43,8 @@ xaTest('the cost of an order over three services', async (t, { service, dialect 
   const statements = texts.flatMap((text) => text.split('; '))
   const prepares = statements.filter((text) => /^(XA )?PREPARE /.test(text)).length
   t.deepEqual({ records: records(), prepares, roundTrips: texts.length, statements: statements.length }, COSTS[dialect])
+  await order(false)
+  queries.resetCalls()
+  await order(false)
+  t.is(queries.callCount(), ROUND_TRIPS_WITHOUT_OUR_HEADERS[dialect])
 })

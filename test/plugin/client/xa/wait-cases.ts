@@ -105,7 +105,7 @@ xaTest('nor its second call, which goes to another replica', async (t, { service
   await first.api.join(xid, () => first.pool.query(take(1)))
   const waiter = second.pool.query(take(1))
   await blocked()
-  await second.api.join(xid, () => second.pool.query(take(2)))
+  await second.api.join(xid, () => second.pool.query(take(2)), { independent: true })
   await first.transactions.requests.commit(xid)
   await waiter
   t.deepEqual(await stock(), [8, 9])

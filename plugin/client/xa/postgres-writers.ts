@@ -1,0 +1,46 @@
+// How the processes of a service find each other's writes in one transaction on PostgreSQL. A branch takes advisory
+// locks, which it keeps when it is prepared. These are expressions, so they need no statements of their own.
+import { hash } from 'node:crypto'
+import { FENCE_TABLE } from '../branches/fence/table.ts'
+import type { Call } from './engine.ts'
+
+/** No setting has this name. */
+const SECOND_WRITER = 'seata_second_writer'
+
+/** Each pair of numbers is the key of a lock. The numbers are positive, as pg_locks shows them. */
+function keysOf({ service, xid }: Call): Record<'open' | 'onlyWriter', string> {
+  const digest = hash('sha256', service + xid, 'buffer')
+  const pair = (at: number) => `${digest.readUInt32BE(at) >>> 1}, ${digest.readUInt32BE(at + 4) >>> 1}`
+  return { open: pair(0), onlyWriter: pair(8) }
+}
+
+/** Every branch shares this lock from its begin on. */
+export function markSql(call: Call): string {
+  return `pg_advisory_xact_lock_shared(${keysOf(call).open})`
+}
+
+/**
+ * Whether another branch with the mark has written, as its locks on tables show. Reading pg_locks is slow on a busy
+ * server, so an attempt to take the lock first shows whether there is any such branch.
+ */
+export function hasWriterSql(call: Call): string {
+  const { open } = keysOf(call)
+  return `CASE WHEN pg_try_advisory_lock(${open}) THEN NOT pg_advisory_unlock(${open}) ELSE EXISTS (
+    SELECT FROM pg_locks LEFT JOIN pg_class ON oid = relation WHERE granted AND pid IS DISTINCT FROM pg_backend_pid()
+    GROUP BY virtualtransaction
+    HAVING bool_or((classid, objid) = (${open}) AND locktype = 'advisory' AND mode = 'ShareLock')
+      AND bool_or(relkind IN ('r', 'p') AND relname <> '${FENCE_TABLE}' AND mode NOT IN ('AccessShareLock', 'RowShareLock'))
+  ) END`
+}
+
+/**
+ * The name of a setting for `set_config`, or an invalid one if another branch has claimed to be the only writer. Plain
+ * SQL has no other way to fail on a condition, and the failure must come before the PREPARE of the same round trip.
+ */
+export function asOnlyWriter(call: Call, setting: string): string {
+  return `CASE WHEN pg_try_advisory_xact_lock(${keysOf(call).onlyWriter}) THEN '${setting}' ELSE '${SECOND_WRITER}' END`
+}
+
+export function isSecondWriter({ message }: Error): boolean {
+  return message.includes(SECOND_WRITER)
+}
