@@ -63,7 +63,6 @@ const OUT_BYTES_KEPT = 64 * 1024
 
 export class ClientSession {
   readonly stream: ClientStream
-  readonly transport: ClientTransport
   readonly ip: string
   readonly port: number
   /** When the connection was accepted (ms). */
@@ -130,7 +129,6 @@ export class ClientSession {
 
   constructor(stream: ClientStream, owner: SessionOwner) {
     this.stream = stream
-    this.transport = stream.transport ?? TCP
     this.#out = new WriteBuffer(stream, OUT_BYTES_KEPT)
     this.#owner = owner
     this.#postponed = new PostponedInput(owner.readAhead)
@@ -222,9 +220,14 @@ export class ClientSession {
     return this.client?.clientId ?? ''
   }
 
+  get transport(): ClientTransport {
+    return this.stream.transport ?? TCP
+  }
+
   /** To be called when the client has shown who it is. */
   speaks(dialect: Dialect, isTm: boolean): void {
     this.dialect = dialect
+    this.stream.announced?.(this.client!.version)
     this.workarounds = {
       ...workaroundsFor(this.client!.version, dialect, isTm, this.isOwnClient),
       ...this.transport.workarounds

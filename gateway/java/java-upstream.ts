@@ -271,14 +271,14 @@ export class JavaUpstream {
       // For a remote action, the server chooses the application, and calls that one's connection.
       if (type === BranchRegister.code && !request.isRemoteAction)
         this.#clientIds.set(branchId!, request.client.clientId)
-      if (result.globalStatus !== undefined) body = this.#withOutcome(type, xidOf(request), body)
+      if (result.globalStatus !== undefined) body = this.#withOutcome(request, type, xidOf(request), body)
     }
     request.answer(answerFor(request, result, body, server.version))
   }
 
   /** Completes a result that has a status, and calls `onEnded` if it then names an outcome. */
-  #withOutcome(type: number, xid: string, body: Buffer): Buffer {
-    const completed = endsTransaction(type) ? this.#outcomes.complete(type, xid, body) : body
+  #withOutcome({ client }: LinkRequest, type: number, xid: string, body: Buffer): Buffer {
+    const completed = endsTransaction(type) ? this.#outcomes.complete(type, xid, body, client.version) : body
     const outcome = outcomeOf(completed.at(-1)!)
     if (outcome === 'committed' || outcome === 'rolled-back') this.onEnded(xid)
     return completed
@@ -295,7 +295,7 @@ export class JavaUpstream {
     const result = await ask<AnyResult>(this, { type, xid, extraData: '' }, {})
     if (typeof result === 'string') return commit.refuse('lost')
     body[body.length - 1] = statusFor(statusAfterTimeout(result), commit.client.version)
-    commit.answer(this.#withOutcome(GlobalCommit.code, xid, body))
+    commit.answer(this.#withOutcome(commit, GlobalCommit.code, xid, body))
   }
 
   /**

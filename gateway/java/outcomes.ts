@@ -2,7 +2,7 @@
 // when the end of a transaction is requested again, or when a new leader has rolled it back. Then the client would not
 // learn the outcome.
 import { RecentMap } from '../../tc-core/base/collections.ts'
-import { answerToCommit, BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
+import { answerToCommit, answerToRefusedCommit, BranchStatus, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { GlobalCommit } from '../../tc-core/wire/messages/index.ts'
 
 const REMEMBERED = 20_000
@@ -29,11 +29,13 @@ export class Outcomes {
    * Completes the result of a commit or rollback: replaces Finished if the outcome is known, and no TM takes a rollback
    * for a successful commit.
    * @param type of the request
+   * @param version of the client
    */
-  complete(type: number, xid: string, body: Buffer): Buffer {
+  complete(type: number, xid: string, body: Buffer, version: number): Buffer {
     const given = body.at(-1)!
     const known = given === GlobalStatus.Finished ? (STATUS[this.#answers.get(xid) ?? -1] ?? given) : given
-    const told = type === GlobalCommit.code ? answerToCommit(known) : known
+    const isUnderstood = type !== GlobalCommit.code || known === answerToRefusedCommit(version)
+    const told = isUnderstood ? known : answerToCommit(known)
     if (told === given) return body
     const completed = Buffer.from(body)
     completed[body.length - 1] = told

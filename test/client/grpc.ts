@@ -100,18 +100,42 @@ export function grpcChannel(t: TestContext, port: number, security: ChannelCrede
 
 const JAVA_STREAM = 3
 const MAX_PAYLOAD = 16_384
+const REQUEST = {
+  ':method': 'POST',
+  ':scheme': 'http',
+  ':authority': 'a',
+  ':path': PATH,
+  'content-type': 'application/grpc'
+}
+const literal = ([name, value]: [string, string]) => [
+  0,
+  name.length,
+  ...Buffer.from(name),
+  value.length,
+  ...Buffer.from(value)
+]
+/** What Java sends after 2.7. */
+const VALID_HEADERS = http2Frame(
+  Http2Type.Headers,
+  JAVA_STREAM,
+  Buffer.from(Object.entries(REQUEST).flatMap(literal)),
+  4
+)
 
 /** Like Java, it loses a message that is spread over frames, and opens its window only when half of it is used. */
-export function javaOverGrpc(t: TestContext, port: number): SeataClient {
+export function javaOverGrpc(t: TestContext, port: number, version: '2.6.0' | '2.8.0' = '2.6.0'): SeataClient {
   const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {})
   t.teardown(() => socket.destroy())
   const [preface, , headers] = grpcCaptures('java-2.6.0')[0]!.client
-  socket.write(Buffer.concat([preface!, headers!]))
-  const { client, receive } = clientOver((envelope) => {
-    const bytes = withPrefix(encode(envelope))
-    for (let at = 0; at < bytes.length; at += MAX_PAYLOAD)
-      socket.write(http2Frame(Http2Type.Data, JAVA_STREAM, bytes.subarray(at, at + MAX_PAYLOAD)))
-  }, {})
+  socket.write(Buffer.concat([preface!, version === '2.6.0' ? headers! : VALID_HEADERS]))
+  const { client, receive } = clientOver(
+    (envelope) => {
+      const bytes = withPrefix(encode(envelope))
+      for (let at = 0; at < bytes.length; at += MAX_PAYLOAD)
+        socket.write(http2Frame(Http2Type.Data, JAVA_STREAM, bytes.subarray(at, at + MAX_PAYLOAD)))
+    },
+    { version }
+  )
   const frames = http2Frames()
   let used = 0
   socket.on('close', () => client.close())

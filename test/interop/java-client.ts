@@ -1,7 +1,7 @@
 // The Java program for one version of Seata: adapts the sources to that version, builds them with Maven, and runs them with a coordinator.
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { parseVersion, V1_5_0, V2_3_0 } from '../../tc-core/wire/messages/version.ts'
+import { parseVersion, V1_5_0, V2_3_0, V2_7_0 } from '../../tc-core/wire/messages/version.ts'
 import type { Database } from './mariadb.ts'
 import { download, findTool, MAVEN, type Processes } from './processes.ts'
 
@@ -18,11 +18,11 @@ export function groupOf(version: string): string {
   return major > 2 || (major === 2 && minor >= 1) ? APACHE : BEFORE_APACHE
 }
 
-/** The version of the separate jar with the protobuf serializer; null if seata-all has it. The last one is 2.3.0. */
+/** The version of the separate jar with the protobuf serializer; null if seata-all has it. 2.4 to 2.6 have none. */
 function protobufJarOf(version: string): string | null {
   const number = parseVersion(version)
   if (number < V1_5_0 || version === '2.1.0') return null
-  return number > V2_3_0 ? '2.3.0' : version
+  return number > V2_3_0 && number < V2_7_0 ? '2.3.0' : version
 }
 
 export interface Round {

@@ -2,11 +2,23 @@
 import { IS_LONG } from '../support/runs.ts'
 
 /** The versions for --all. The Maven group changed after 2.0.0. */
-export const ALL_VERSIONS = ['1.4.2', '1.5.2', '1.6.1', '1.7.1', '1.8.0', '2.0.0', '2.1.0', '2.3.0', '2.5.0', '2.6.0']
+export const ALL_VERSIONS = [
+  '1.4.2',
+  '1.5.2',
+  '1.6.1',
+  '1.7.1',
+  '1.8.0',
+  '2.0.0',
+  '2.1.0',
+  '2.3.0',
+  '2.5.0',
+  '2.6.0',
+  '2.7.0'
+]
 /** The default versions: the oldest and the newest, and in long tests those before and after changes of the protocol. */
-export const CI_VERSIONS = IS_LONG ? ['1.4.2', '1.6.1', '2.1.0', '2.6.0'] : ['1.4.2', '2.6.0']
+export const CI_VERSIONS = IS_LONG ? ['1.4.2', '1.6.1', '2.1.0', '2.7.0'] : ['1.4.2', '2.7.0']
 /** The default versions that are also tested with a cluster. */
-export const CLUSTER_VERSIONS = ['1.6.1', '2.6.0']
+export const CLUSTER_VERSIONS = ['1.6.1', '2.7.0']
 
 /** The scenarios of the Java program, in order. */
 export const SCENARIOS = [

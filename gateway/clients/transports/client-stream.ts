@@ -25,4 +25,6 @@ export interface ClientStream extends ByteStream {
   readonly heldBytes?: number
   /** The client sends nothing more, but still reads its answers. */
   readonly isHalfClosed?: boolean
+  /** The client has registered with this version, which may change `transport`. */
+  announced?(version: number): void
 }

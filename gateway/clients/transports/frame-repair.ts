@@ -1,16 +1,15 @@
-// Repairs the HTTP/2 frames between a client and node:http2. Seata's Java client opens its stream with the headers
-// of a response, and cannot read a message that is spread over several DATA frames.
+// Repairs the HTTP/2 frames between a client and node:http2. Seata's Java client up to 2.7 opens its stream with
+// the headers of a response, and every version needs whole messages: see whole-messages.ts.
 //   frame:  u24 length | type | flags | u32 stream | payload
 import { FrameError } from '../../../tc-core/wire/frame.ts'
-import { GRPC_PATH, GRPC_PREFIX_BYTES, grpcMessageBytes } from '../../../tc-core/wire/grpc-message.ts'
+import { GRPC_PATH } from '../../../tc-core/wire/grpc-message.ts'
 import { Splitter } from './splitter.ts'
+import { MAX_PAYLOAD_BYTES, WholeMessages } from './whole-messages.ts'
 
-/** The largest payload of a frame, unless its receiver allows more. Neither Java nor we do. */
-export const MAX_PAYLOAD_BYTES = 16_384
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const HEAD_BYTES = 9
-const TYPE = { data: 0, headers: 1, settings: 4, goAway: 7 } as const
-const FLAG = { ack: 0x01, endHeaders: 0x04, priority: 0x20 } as const
+const TYPE = { data: 0, headers: 1, reset: 3, settings: 4, goAway: 7 } as const
+const FLAG = { ack: 0x01, endStream: 0x01, endHeaders: 0x04, priority: 0x20 } as const
 const PRIORITY_BYTES = 5
 /** `:status: 200` in HPACK, which no valid request has. */
 const STATUS_200 = 0x88
@@ -34,16 +33,18 @@ const SETTINGS_ACK = frameOf(TYPE.settings, FLAG.ack, 0, Buffer.of())
 export const OPENING = Buffer.concat([PREFACE, frameOf(TYPE.settings, 0, 0, Buffer.of()), SETTINGS_ACK])
 
 export class FrameRepair {
-  /** The id of Java's only stream; 0 for any other client. */
+  /** The id of the stream that has begun with Java's invalid headers; 0 if there is none. */
   javaStream = 0
   /** The error code of the last GOAWAY to the client; 0 if there was no error. */
   errorCode = 0
   #prefaceLeft = PREFACE
-  #hasSeenHeaders = false
+  #lastStream = 0
   #acksToClient = 0
   readonly #input = new Splitter(HEAD_BYTES, frameBytes)
   readonly #output = new Splitter(HEAD_BYTES, (head) => HEAD_BYTES + head.readUIntBE(0, 3))
-  readonly #messages = new Splitter(GRPC_PREFIX_BYTES, grpcMessageBytes)
+  readonly #messages = new WholeMessages()
+  /** What was held back of streams that the client has reset. It leaves with the next output. */
+  readonly #owed: Buffer[] = []
 
   /** Each frame has its own buffer, so that a few unread bytes cannot keep a whole packet. Throws FrameError. */
   fromClient(chunk: Buffer): Buffer[] {
@@ -55,29 +56,43 @@ export class FrameRepair {
   }
 
   #asRequest(frame: Buffer): Buffer {
-    // Later headers may name a stream whose output is in the middle of a message.
-    if (frame[3] !== TYPE.headers || this.#hasSeenHeaders) return frame
-    this.#hasSeenHeaders = true
-    if (frame[HEAD_BYTES + (frame[4]! & FLAG.priority ? PRIORITY_BYTES : 0)] !== STATUS_200) return frame
-    this.javaStream = frame.readUInt32BE(5)
-    return frameOf(TYPE.headers, FLAG.endHeaders, this.javaStream, REQUEST_HEADERS)
+    const stream = streamOf(frame)
+    if (frame[3] === TYPE.reset) this.#owed.push(...this.#release(stream))
+    if (frame[3] !== TYPE.headers || stream <= this.#lastStream) return frame
+    const isFirst = this.#lastStream === 0
+    this.#lastStream = stream
+    this.#messages.open(stream)
+    if (!isFirst || frame[HEAD_BYTES + (frame[4]! & FLAG.priority ? PRIORITY_BYTES : 0)] !== STATUS_200) return frame
+    this.javaStream = stream
+    return frameOf(TYPE.headers, FLAG.endHeaders, stream, REQUEST_HEADERS)
   }
 
-  /**
-   * Gives each message to Java its own frame. Flow control still holds, because no byte leaves earlier than it would
-   * have. Nor can it stall: Java opens its window of 64 KiB after 32 KiB, and less than 16 KiB are held back.
-   */
-  toClient(chunk: Buffer): Buffer {
+  /** @param hasUsualWindow see {@link WholeMessages.cut} */
+  toClient(chunk: Buffer, hasUsualWindow: boolean): Buffer {
     const frames = this.#output.push(chunk).flatMap((frame) => {
+      const [type, stream] = [frame[3], streamOf(frame)]
       if (frame.equals(SETTINGS_ACK) && this.#acksToClient++ === 0) return []
-      if (frame[3] === TYPE.goAway) this.errorCode = frame.readUInt32BE(HEAD_BYTES + 4)
-      if (frame[3] !== TYPE.data || frame.readUInt32BE(5) !== this.javaStream) return frame
-      const messages = this.#messages.push(frame.subarray(HEAD_BYTES))
-      return messages.map((message) => frameOf(TYPE.data, 0, this.javaStream, message))
+      if (type === TYPE.goAway) this.errorCode = frame.readUInt32BE(HEAD_BYTES + 4)
+      // Our streams end with headers, and never with data.
+      if (type === TYPE.reset || (type === TYPE.headers && frame[4]! & FLAG.endStream))
+        return [...this.#release(stream), frame]
+      const payloads =
+        type === TYPE.data ? this.#messages.cut(stream, frame.subarray(HEAD_BYTES), hasUsualWindow) : null
+      return payloads ? dataFrames(stream, payloads) : frame
     })
-    return Buffer.concat(frames)
+    return Buffer.concat([...this.#owed.splice(0), ...frames])
+  }
+
+  #release(stream: number): Buffer[] {
+    return dataFrames(stream, this.#messages.release(stream))
   }
 }
+
+/** The highest bit is reserved, and must be ignored. */
+const streamOf = (frame: Buffer): number => frame.readUInt32BE(5) & 0x7fff_ffff
+
+const dataFrames = (stream: number, payloads: readonly Buffer[]): Buffer[] =>
+  payloads.map((payload) => frameOf(TYPE.data, 0, stream, payload))
 
 function frameBytes(head: Buffer): number {
   const bytes = head.readUIntBE(0, 3)

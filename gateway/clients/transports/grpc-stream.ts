@@ -6,9 +6,10 @@ import type { ByteStream } from '../../../tc-core/base/runtime.ts'
 import { FrameError, FrameReader } from '../../../tc-core/wire/frame.ts'
 import { frameToGrpc, GRPC_PREFIX_BYTES, grpcMessageBytes, grpcToFrame } from '../../../tc-core/wire/grpc-message.ts'
 import { Codec } from '../../../tc-core/wire/messages/codes.ts'
+import { V2_7_0 } from '../../../tc-core/wire/messages/version.ts'
 import type { ClientStream, ClientTransport } from './client-stream.ts'
-import { MAX_PAYLOAD_BYTES } from './frame-repair.ts'
 import { Splitter } from './splitter.ts'
+import { MAX_PAYLOAD_BYTES } from './whole-messages.ts'
 
 /** seata-go pings only every 15 s. */
 const GRPC: ClientTransport = { name: 'gRPC', idleMs: 45_000, codec: Codec.Grpc }
@@ -39,7 +40,7 @@ export interface StreamOwner {
 const PORTS = 2 ** 16
 
 export class GrpcStream extends EventEmitter implements ClientStream {
-  readonly transport: ClientTransport
+  transport: ClientTransport
   readonly carrier: ByteStream
   readonly remoteAddress: string
   readonly remotePort: number
@@ -69,6 +70,11 @@ export class GrpcStream extends EventEmitter implements ClientStream {
     // A paused stream that its client resets would not close before it is read.
     stream.on('aborted', () => setImmediate(() => stream.destroy()))
     stream.on('close', () => this.#closed())
+  }
+
+  /** After 2.7, Java's headers are valid. Other clients announce an earlier version, as the manual asks. */
+  announced(version: number): void {
+    if (version >= V2_7_0) this.transport = GRPC_OF_JAVA
   }
 
   get heldBytes(): number {

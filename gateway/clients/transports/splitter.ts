@@ -17,6 +17,10 @@ export class Splitter {
     return this.#rest?.pos ?? 0
   }
 
+  get held(): Buffer | undefined {
+    return this.#rest?.written
+  }
+
   /** Returns the pieces that this chunk completes. */
   push(chunk: Buffer): Buffer[] {
     this.#rest?.raw(chunk)

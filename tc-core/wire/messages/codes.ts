@@ -2,7 +2,7 @@
 // Source: the enums of Apache Seata 0.6 to 2.7. The numbers of exception codes differ between releases (see
 // exceptionOrdinal).
 import { EXCEPTIONS, type ExceptionName } from '../../base/errors.ts'
-import { V1_5_0, V2_0_0, V2_4_0 } from './version.ts'
+import { V1_5_0, V2_0_0, V2_4_0, V2_7_0 } from './version.ts'
 
 export const GlobalStatus = {
   UnKnown: 0,
@@ -152,6 +152,14 @@ export function answerToCommit(status: number): number {
     default:
       return status
   }
+}
+
+/**
+ * The status that answers a commit which a branch has prevented. From 2.7 on, Java's TM reports RollbackRetrying as a
+ * failed prepare. Earlier ones would take it for a success, so they can only be told of a timeout.
+ */
+export function answerToRefusedCommit(version: number): number {
+  return version >= V2_7_0 ? GlobalStatus.RollbackRetrying : GlobalStatus.TimeoutRollbacking
 }
 
 /**

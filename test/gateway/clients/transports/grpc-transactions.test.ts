@@ -18,6 +18,8 @@ import { bodyOf, start } from '../../fake-upstream.ts'
 
 const { TCC } = BranchType
 const JAVA_LIMIT = 16_128
+/** With invalid headers, and with valid ones. */
+const JAVAS = ['2.6.0', '2.8.0'] as const
 
 /** The kind of each call that the RM gets, and the size of its data. */
 function callsOf(rm: SeataClient): string[] {
@@ -86,34 +88,52 @@ test("Seata's compressors work, and a body that cannot be read gets an error in 
   t.regex(messageIn((await ask('99', registration)).body).msg, /compressor 99 is not supported/)
 })
 
-slowTest('Java gets each call in one frame, also when many are due at once and fill its window', async (t) => {
-  const java = javaOverGrpc(t, (await startApp(t)).port)
-  await java.registerRM('a')
-  const calls = callsOf(java)
-  const xids: string[] = []
-  for (let i = 0; i < 30; i++) {
-    const { xid } = await java.begin()
-    await java.register(xid, 'a', TCC, '', 'x'.repeat(JAVA_LIMIT - xid.length - 1 - 500 * i))
-    xids.push(xid)
+for (const version of JAVAS)
+  slowTest(
+    `Java ${version} gets each call in one frame, also when many are due at once and fill its window`,
+    async (t) => {
+      const java = javaOverGrpc(t, (await startApp(t)).port, version)
+      await java.registerRM('a')
+      const calls = callsOf(java)
+      const xids: string[] = []
+      for (let i = 0; i < 30; i++) {
+        const { xid } = await java.begin()
+        await java.register(xid, 'a', TCC, '', 'x'.repeat(JAVA_LIMIT - xid.length - 1 - 500 * i))
+        xids.push(xid)
+      }
+      await Promise.all(xids.map((xid) => java.rollback(xid)))
+      t.is(new Set(calls).size, 30)
+    }
+  )
+
+slowTest('many streams of one connection get small and large calls at once, and none stalls', async (t) => {
+  const channel = grpcChannel(t, (await startApp(t)).port)
+  const work = async (i: number) => {
+    const rm = channel.client({ applicationId: `app${i}` })
+    await rm.registerRM('a')
+    const xids = await Promise.all([1, 2, 3].map(async () => (await rm.begin()).xid))
+    for (const xid of xids) await rm.register(xid, 'a', TCC, '', 'x'.repeat(9_000 + 2_000 * i))
+    return () => xids.map(async (xid) => (await rm.rollback(xid)).globalStatus)
   }
-  await Promise.all(xids.map((xid) => java.rollback(xid)))
-  t.is(new Set(calls).size, 30)
+  const ends = await Promise.all(Array.from({ length: 16 }, (_, i) => work(i)))
+  t.deepEqual(new Set(await Promise.all(ends.flatMap((end) => end()))), new Set([GlobalStatus.Rollbacked]))
 })
 
-test('Java may neither register nor report more data than it can read', async (t) => {
-  const java = javaOverGrpc(t, (await startApp(t)).port)
-  await java.registerRM('stock')
-  const calls = callsOf(java)
-  const { xid } = await java.begin()
-  const applicationData = `${'x'.repeat(JAVA_LIMIT - xid.length - 'stock'.length - 1)}é`
-  const refusal = /16129 bytes are above the limit of 16128 that Java can read over gRPC/
-  t.regex((await java.register(xid, 'stock', TCC, '', applicationData)).msg, refusal)
-  const { branchId } = await java.register(xid, 'stock', TCC, '', 'small')
-  const report = { type: BranchReport.code, xid, branchId, branchStatus: BranchStatus.Registered, applicationData }
-  t.regex((await java.request<{ type: number; msg: string }>(report)).msg, refusal)
-  t.like(await java.rollback(xid), { globalStatus: GlobalStatus.Rollbacked })
-  t.deepEqual(calls, ['rollback 5'])
-})
+for (const version of JAVAS)
+  test(`Java ${version} may neither register nor report more data than it can read`, async (t) => {
+    const java = javaOverGrpc(t, (await startApp(t)).port, version)
+    await java.registerRM('stock')
+    const calls = callsOf(java)
+    const { xid } = await java.begin()
+    const applicationData = `${'x'.repeat(JAVA_LIMIT - xid.length - 'stock'.length - 1)}é`
+    const refusal = /16129 bytes are above the limit of 16128 that Java can read over gRPC/
+    t.regex((await java.register(xid, 'stock', TCC, '', applicationData)).msg, refusal)
+    const { branchId } = await java.register(xid, 'stock', TCC, '', 'small')
+    const report = { type: BranchReport.code, xid, branchId, branchStatus: BranchStatus.Registered, applicationData }
+    t.regex((await java.request<{ type: number; msg: string }>(report)).msg, refusal)
+    t.like(await java.rollback(xid), { globalStatus: GlobalStatus.Rollbacked })
+    t.deepEqual(calls, ['rollback 5'])
+  })
 
 test('the large branch of a TCP client that is gone waits for an RM that can read it', async (t) => {
   const { app, port, client } = await startApp(t, { retryPeriod: 20 })
@@ -144,6 +164,7 @@ test('Java sends nothing if its handler fails, so only its calls count as failed
   } as const
   for (const [resourceId, rm] of Object.entries({
     java: javaOverGrpc(t, port),
+    next: javaOverGrpc(t, port, '2.8.0'),
     other: grpcChannel(t, port).client()
   })) {
     rm.onBranch = () => 'silent'
@@ -154,7 +175,7 @@ test('Java sends nothing if its handler fails, so only its calls count as failed
     )
   }
   clock.pass(2_000)
-  t.deepEqual(outcomes, ['java no-answer'])
+  t.deepEqual(outcomes, ['java no-answer', 'next no-answer'])
 })
 
 test('a long error is cut, so that Java can read it', async (t) => {

@@ -267,6 +267,18 @@ test('XA whose prepare failed, and what nobody understands: the commit becomes a
   }
 })
 
+test('Java 2.7 hears of a failed prepare, also when it repeats its commit, and of a timeout only after one', (t) => {
+  const h = new Harness({ version: '2.7.0' })
+  const [failed, late] = [h.begin(), h.begin(1_000)]
+  for (const xid of [failed, late]) h.register(xid, BranchType.XA)
+  h.report(failed, h.register(failed, BranchType.XA).branchId!, BranchStatus.PhaseOne_PrepareFailed)
+  t.is(h.commit(failed)!.globalStatus, GlobalStatus.RollbackRetrying)
+  h.pass(2_000)
+  h.restart()
+  t.is(h.commit(failed)!.globalStatus, GlobalStatus.RollbackRetrying)
+  t.is(h.commit(late)!.globalStatus, GlobalStatus.TimeoutRollbacking)
+})
+
 test('only-branches: an unlisted branch is told of and refuses the commit, unless it has failed', (t) => {
   for (const finding of ['none', 'found'] as const) {
     const h = new Harness()
