@@ -9,7 +9,7 @@ import { SeataError } from '../base/errors.ts'
 import type { Clock } from '../base/runtime.ts'
 import { BEING_REPAIRED } from '../base/store-failure.ts'
 import type { ClusterLog } from '../cluster/metadata/cluster-log.ts'
-import { addReport, HALT_MS, hasHoldMark, isAbout } from '../cluster/metadata/halt.ts'
+import { addReport, HALT_MS, isAbout } from '../cluster/metadata/halt.ts'
 import type { StoreLayout } from '../cluster/metadata/store-layout.ts'
 import { findStores } from '../cluster/stores/identity.ts'
 import { isWanted } from '../link/store-id.ts'
@@ -92,16 +92,13 @@ class Backup {
       const meta = this.#calls.access(first, 'meta')
       await this.#copyRecords('meta', meta, this.#log.version)
       await this.#copyRecords('groups', this.#groups, this.#groupRecords)
-      // Read last: while the mark is there, the log of fragment 0 still has what makes its leader remove the mark.
-      const [note] = await readAll(meta, [meta.keys.halt])
       const summary = {
         cluster,
         storeId: this.#log.storeId,
         at,
         fragments: state.total,
         stores: state.stores.count,
-        ...(isFinal && { isFinal }),
-        ...(hasHoldMark(note, meta.keys) && { hasHoldMark: true as const })
+        ...(isFinal && { isFinal })
       }
       this.#file.finish(summary)
       return summary
@@ -133,7 +130,7 @@ class Backup {
       if (reports[0] && !this.#options.isFinal) throw new SeataError('SEATA_STORE_MOVED', [reports[0].evidence])
     }
     const call = await findOpenCall(this.#calls.access(this.#options.first, 'meta'), this.#log.fullId)
-    if (call) throw new SeataError('SEATA_BACKUP_FAILED', [`${BEING_REPAIRED}: ${call.report.evidence}`])
+    if (call) throw new SeataError('SEATA_BACKUP_FAILED', [`${BEING_REPAIRED}: ${call.evidence}`])
   }
 
   async #halt(): Promise<void> {

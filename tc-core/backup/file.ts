@@ -35,8 +35,6 @@ export interface Summary {
   readonly stores: number
   /** The store from which the backup was taken is halted, so that no process can use it. */
   readonly isFinal?: true
-  /** The store was marked as on hold, so a restored one must be too: see replication/hold-mark.ts. */
-  readonly hasHoldMark?: true
 }
 
 export interface Entry {

@@ -5,22 +5,15 @@ import { absentFrom, callIn, readAnswers } from '../cluster/metadata/stored-call
 import { retry } from '../replication/slot.ts'
 import type { Access } from './store-calls.ts'
 
-export interface OpenCall {
-  /** The report that a process would make if it gave up the repair now. */
-  readonly report: HaltReport
-  /** Ends the call without the missing answers. If the call were deleted, waiting processes would write it again. */
-  end(): Promise<void>
-}
-
-/** @param id the full id of the data in the store */
-export async function findOpenCall(meta: Access, id: string): Promise<OpenCall | null> {
+/**
+ * Resolves with the report that a process would make if it gave up the repair now.
+ * @param id the full id of the data in the store
+ */
+export async function findOpenCall(meta: Access, id: string): Promise<HaltReport | null> {
   const { lane, keys } = meta
   const call = callIn(await retry(meta, () => lane.get(keys.rollCall)), keys)
   if (!call || call.isOver) return null
   const absent = absentFrom(call, await retry(meta, () => readAnswers(meta, call)))
   const evidence = absent.length > 0 ? `writes of ${absent.join(', ')} may be missing` : 'the repair has not ended'
-  return {
-    report: { kind: 'lost', id, node: 'a repair', at: call.at, evidence, fragments: [] },
-    end: () => retry(meta, () => lane.set(keys.rollCall, Buffer.from(JSON.stringify({ ...call, isOver: true }))))
-  }
+  return { kind: 'lost', id, node: 'a repair', at: call.at, evidence, fragments: [] }
 }

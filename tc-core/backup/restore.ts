@@ -17,13 +17,13 @@ import {
 import { hasWorkers } from '../cluster/metadata/local-workers.ts'
 import { FIRST_STORE, Restored, StoresMerged } from '../cluster/metadata/store-layout.ts'
 import { type Packer, threadPoolPacker } from '../history/packer.ts'
-import { markHold } from '../replication/hold-mark.ts'
 import { readAll, retry, writeSlot } from '../replication/slot.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { MemoryData, openMemory } from '../storage/memory.ts'
 import { EMPTY_LOG, endAfter, type LogEnd, noteUnknownPeriod, putOnHold } from './after-backup.ts'
 import { keyInStore, logOf, readBackup, type Summary, type Trailer } from './file.ts'
 import { type Access, StoreCalls } from './store-calls.ts'
+import { readState } from './stored-state.ts'
 
 export interface RestoreOptions {
   readonly cluster: string
@@ -128,11 +128,17 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
     // Nodes may have noted that the store was emptied.
     for (const access of metas)
       await retry(access, () => access.lane.delete([meta.keys.halt, meta.keys.seen, meta.keys.rollCall]))
-    if (!options.isPlannedMove || backup.summary.hasHoldMark) await markHold(meta)
     await retry(meta, () => meta.lane.set(head, records.get(head)!))
     for (const { access, key } of markers.slice(1)) await retry(access, () => access.lane.delete([key]))
     return log.fullId
   })
+}
+
+/** Whether a store is on hold, as it is after the planned move of a coordinator that was. */
+export function isOnHold({ cluster, first, clock }: Pick<RestoreOptions, 'cluster' | 'first' | 'clock'>) {
+  const calls = new StoreCalls(cluster, clock)
+  // The hold of fragment 0 is the last to end.
+  return calls.run('SEATA_RESTORE_FAILED', async () => (await readState(calls.access(first, 0), 0)).state.hold.isOn)
 }
 
 const failed = (why: string) => new SeataError('SEATA_RESTORE_FAILED', [why])

@@ -20,7 +20,8 @@ async function storeWith(t: ExecutionContext, scheme: string, files: DataSet['va
   putFiles(folder, files)
   if (scheme !== 'backup') return `${scheme}:${folder}`
   const kv = `sqlite:${folder}/data`
-  await runCommand(['restore', join(folder, 'backup'), '--planned-move', '--kv', kv])
+  const said = await runCommand(['restore', join(folder, 'backup'), '--planned-move', '--kv', kv])
+  t.regex(said.join(), /starts on hold/)
   return kv
 }
 

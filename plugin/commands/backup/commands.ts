@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { backUp } from '../../../tc-core/backup/backup.ts'
 import { BackupWriter, type Summary } from '../../../tc-core/backup/file.ts'
-import { checkBackup, restore } from '../../../tc-core/backup/restore.ts'
+import { checkBackup, isOnHold, restore } from '../../../tc-core/backup/restore.ts'
 import { safeText } from '../../../tc-core/base/one-line.ts'
 import { systemRuntime as clock } from '../../../tc-core/base/runtime.ts'
 import { isManagedEtcd } from '../../config/options/values.ts'
@@ -84,11 +84,10 @@ async function runRestore(name: string, { dryRun, plannedMove, ...flags }: Flags
   if (!options) return
   const { config, given } = options
   const cluster = 'cluster' in given ? config.cluster : backup.summary.cluster
+  const target = { ...(await openTargets(config, defer)), cluster, clock }
   const id = await restore(backup, {
-    ...(await openTargets(config, defer)),
-    cluster,
+    ...target,
     isPlannedMove: plannedMove === true,
-    clock,
     progress: progressOf('written')
   })
   const next = isManagedEtcd(config.kv)
@@ -97,7 +96,7 @@ async function runRestore(name: string, { dryRun, plannedMove, ...flags }: Flags
   // After a final backup, this copy is the only one that may serve.
   if (!backup.summary.isFinal) for (const line of [TRIAL, NOT_FINAL]) print(line)
   print(`With --store-id ${id}, a process refuses every other copy of this data.`)
-  const hold = plannedMove ? '' : ` ${ON_HOLD}`
+  const hold = !plannedMove || (await isOnHold(target)) ? ` ${ON_HOLD}` : ''
   print(`Restored to ${given.kv}. ${next}${cluster === 'default' ? '' : `, with --cluster ${cluster}`}.${hold}`)
 }
 

@@ -8,8 +8,7 @@ const LOST = 'If newer data exists, bring that back instead.'
 const OPEN_ENDED = 'Nobody knows how much is missing.'
 const UNCALLED =
   'Branches that were registered in lost records get no phase two, and their rows are not locked. Search your services for them.'
-const REPAIRING =
-  'The repair can still succeed if the missing processes run. Agree only if they have ended: waiting processes then stop waiting.'
+const REPAIRING = 'The repair can still succeed if the missing processes run. Agree only if they have ended.'
 const REPLICATING =
   'The database still replicates from another server. If the missing writes arrive after you agree, replication stops for all tables. First let the database apply its relay log, and run STOP REPLICA.'
 const MOVED =

@@ -21,7 +21,8 @@
 //   (1) A lost record may have committed it.
 //   (2) Unless it has ended.
 //
-// If any transaction needs a person, all fragments are put on hold (core/transactions/hold.ts).
+// If any transaction needs a person, or the list may be incomplete, all fragments are put on hold
+// (core/transactions/hold.ts).
 //
 // A person must also find the outcome of a saga that is still rolling back, because its engine may have reported a
 // success in a lost record. A transaction of which only the XID and a status are known cannot continue: at most its

@@ -31,7 +31,7 @@ export interface Loss {
   /** More may be missing than `lostRecords` shows, because not every process has reported how far its logs had got. */
   readonly isOpenEnded: boolean
   readonly transactions: readonly Verdict[]
-  /** The coordinator starts on hold, because a transaction needs a person. */
+  /** The coordinator starts on hold, because the loss needs a person. */
   readonly isOnHold: boolean
   /** Records of the cluster log that a further store still has. */
   readonly recovered: number
@@ -47,8 +47,16 @@ export interface Loss {
   readonly isReplicating: boolean
 }
 
+/** What says how much is missing beyond the listed records. */
+export type Unknowns = Pick<Loss, 'isOpenEnded' | 'forgottenStores'>
+
 /** Whether a person has to settle transactions, or to search the services for branches. */
-export function needsPerson({ transactions, lostRecords, isOpenEnded, forgottenStores }: Loss): boolean {
+export function needsPerson({
+  transactions,
+  lostRecords,
+  isOpenEnded,
+  forgottenStores
+}: Pick<Loss, 'transactions' | 'lostRecords'> & Unknowns): boolean {
   return (
     transactions.some(({ needs }) => needs !== 'nothing') ||
     lostRecords.some(({ forgottenUpTo }) => forgottenUpTo !== null) ||
@@ -110,9 +118,8 @@ export interface Plan {
   /** The newest layout that a fragment knows of. */
   readonly fence: number
   /**
-   * - `halt`: logs are replaced, so no process may go on from what it has in memory.
-   * - `end-call`: the processes that wait for a repair go on.
+   * - `halt`: logs are replaced or a repair is given up, so no process may go on from what it has in memory.
    * - `leave`: only the notes that have halted processes are removed.
    */
-  readonly processes: 'halt' | 'end-call' | 'leave'
+  readonly processes: 'halt' | 'leave'
 }

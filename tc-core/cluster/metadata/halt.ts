@@ -4,7 +4,6 @@
 import { deflateSync, inflateSync } from 'node:zlib'
 import { errorText } from '../../base/errors.ts'
 import { isSameOrigin } from '../../link/store-id.ts'
-import { HOLD_MARKER } from '../../replication/hold-mark.ts'
 import { Keys } from '../../replication/keys.ts'
 import { type Lane, StorageError } from '../../storage/common/port.ts'
 import { parseNote } from './stored-note.ts'
@@ -14,6 +13,8 @@ export const MAX_REPORTS = 8
 /** Time for a process that was not stopped to find the note, which it reads every second (ms). */
 export const HALT_MS = 3_000
 const ANY_ID = '*'
+/** Version 2.0 has left an entry under this name in the note of each store that it put on hold. It is no report. */
+const HOLD_MARK = 'the hold'
 
 /** What a process knew of a fragment when it halted. */
 export interface KnownFragment {
@@ -80,19 +81,8 @@ export class Halted extends StorageError {
 
 export const codeOf = ({ kind }: HaltReport) => (kind === 'moved' ? 'SEATA_STORE_MOVED' : 'SEATA_STORE_LOST_DATA')
 
-const isHoldMark = ({ node }: HaltReport): boolean => node === HOLD_MARKER
-
-export function reportsIn(note: Buffer | null | undefined, keys: Keys): HaltReport[] {
-  return entriesIn(note, keys).filter((one) => !isHoldMark(one))
-}
-
-/** See replication/hold-mark.ts. */
-export function hasHoldMark(note: Buffer | null | undefined, keys: Keys): boolean {
-  return entriesIn(note, keys).some(isHoldMark)
-}
-
 /** A damaged note still stops every process. */
-function entriesIn(note: Buffer | null | undefined, keys: Keys): HaltReport[] {
+export function reportsIn(note: Buffer | null | undefined, keys: Keys): HaltReport[] {
   if (!note) return []
   const damaged = {
     kind: 'lost',
@@ -102,7 +92,8 @@ function entriesIn(note: Buffer | null | undefined, keys: Keys): HaltReport[] {
     evidence: `the note ${keys.halt} is damaged`,
     fragments: []
   } as const
-  return parseNote<HaltReport[]>(note, (reports) => reports.every(isIntact)) ?? [damaged]
+  const entries = parseNote<HaltReport[]>(note, (reports) => reports.every(isIntact)) ?? [damaged]
+  return entries.filter(({ node }) => node !== HOLD_MARK)
 }
 
 function isIntact({ kind, id, node, at, fragments }: HaltReport): boolean {
@@ -120,6 +111,10 @@ function isIntact({ kind, id, node, at, fragments }: HaltReport): boolean {
 /** @param id the full id of the data in the store */
 export const isAbout = (report: HaltReport, id: string): boolean => report.id === id || report.id === ANY_ID
 
+/** Whether a peer has reported about the data that the store had before it was emptied, and got this id. */
+export const isOfEarlierPeer = (report: HaltReport, id: string): boolean =>
+  isTransient(report.node) && !isSameOrigin(report.id, id)
+
 /**
  * Finds the report that stops this process. A report about other data binds only its author, so a stray process cannot
  * stop the cluster that has the store now. But peers return under new names, and may have founded that cluster in their
@@ -127,8 +122,7 @@ export const isAbout = (report: HaltReport, id: string): boolean => report.id ==
  * @param id the full id of the data in the store; empty if there is none
  */
 export function bindingReport(reports: readonly HaltReport[], id: string, node: string): HaltReport | undefined {
-  const isSuccessor = (report: HaltReport) =>
-    isTransient(node) && isTransient(report.node) && !isSameOrigin(report.id, id)
+  const isSuccessor = (report: HaltReport) => isTransient(node) && isOfEarlierPeer(report, id)
   return reports.find((report) => id === '' || isAbout(report, id) || report.node === node || isSuccessor(report))
 }
 
@@ -139,10 +133,9 @@ export function bindingReport(reports: readonly HaltReport[], id: string, node: 
  */
 export async function addReport(lane: Lane, cluster: string, report: HaltReport, isRepeated = false): Promise<void> {
   const keys = new Keys(cluster, 'meta')
-  const entries = entriesIn(await lane.get(keys.halt), keys)
-  const reports = entries.filter((one) => !isHoldMark(one))
+  const reports = reportsIn(await lane.get(keys.halt), keys)
   if (reports.some(({ node, at }) => node === report.node && at === report.at)) return
   if (isRepeated && reports.length === 0) return
-  const next = [...reports.slice(0, MAX_REPORTS - 1), report, ...entries.filter(isHoldMark)]
+  const next = [...reports.slice(0, MAX_REPORTS - 1), report]
   await lane.set(keys.halt, Buffer.from(JSON.stringify(next)))
 }

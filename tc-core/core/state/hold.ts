@@ -9,11 +9,6 @@ export class Hold {
   since = 0
   /** The undecided transactions that an operator has paused. They stay on hold when the fragment does not. */
   readonly paused = new Set<string>()
-  /**
-   * Not replicated: nothing is on hold any more, but the stored log still says that something was. Version 1.0 refuses
-   * such a log, so the leader replaces it by a snapshot.
-   */
-  hasTraces = false
 
   /** Whether this transaction is on hold. Other fragments' transactions and unknown ones count too while `isOn`. */
   covers(xid: string): boolean {
@@ -24,14 +19,9 @@ export class Hold {
     // If a backup was taken on hold, nothing is known since the time of the first backup.
     this.since = isOn && this.isOn ? Math.min(this.since, since) : since
     this.isOn = isOn
-    this.#noteTraces()
   }
 
   decided(xid: string): void {
-    if (this.paused.size > 0 && this.paused.delete(xid)) this.#noteTraces()
-  }
-
-  #noteTraces(): void {
-    this.hasTraces = !this.isOn && this.paused.size === 0
+    if (this.paused.size > 0) this.paused.delete(xid)
   }
 }

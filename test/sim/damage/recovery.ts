@@ -3,7 +3,7 @@
 //    branches get it, and its rows are free after a commit, but locked during a rollback.
 // 2. If any record is lost, every other transaction with a trace is listed as unknown. One without calls a person.
 // 3. A transaction that is said to need nothing is finished in all its branches.
-// 4. If a transaction needs a person, the servers start on hold.
+// 4. If a person is needed, the servers start on hold.
 
 import { inflateSync } from 'node:zlib'
 import { acceptLoss } from '../../../tc-core/backup/loss/accept-loss.ts'
@@ -63,7 +63,7 @@ export class Recovery {
     if (!plans[0]) throw new Breach('accept-loss finds no loss')
     this.#plan = plans[0]
     // A repeated command cannot know what the interrupted one has found, so it may hold although that one did not.
-    this.#needsHold = plans.some(({ loss }) => loss.transactions.some(({ needs }) => needs !== 'nothing'))
+    this.#needsHold = plans.some(({ loss }) => needsPerson(loss))
     if (plans[1] && needsPerson(plans[0].loss) && !needsPerson(plans[1].loss))
       throw new Breach('the repeated command calls no person')
     this.#judgePlan(before, records)

@@ -363,7 +363,7 @@ async function threeNodes() {
 }
 
 test('idle nodes notice an older copy, and serve again only when the loss is accepted and all have been restarted', async (t) => {
-  const { cluster, nodes, restore, committed } = await threeNodes()
+  const { cluster, nodes, restore, committed, links, machine } = await threeNodes()
   restore()
   await cluster.until(() => nodes.every(({ health }) => LOST.test(health.trouble ?? '')), 'the loss', 3_000)
   await cluster.advance(500)
@@ -374,6 +374,7 @@ test('idle nodes notice an older copy, and serve again only when the loss is acc
     const { health } = await cluster.node(i + 1).then((node) => cluster.advance(3_000).then(() => node))
     if (i < 2) t.true(health.fragments.every(({ trouble }) => LOST.test(trouble ?? '')))
   }
+  await cluster.settle(endHold(operationsOf(links, machine)))
   t.is(await committed(), 12)
 })
 

@@ -173,11 +173,12 @@ for (const [what, report, later, kind] of [
     t.is((await clusterLog(store)).state.members.has('late'), kind === 'mend')
   })
 
-test('a late record in an emptied store founds no cluster', async (t) => {
+test('a late record in an emptied store is no part of the new cluster', async (t) => {
   const store = new WrittenStore()
   await store.report(0, [])
   store.values.delete(META.entry(1))
   putRecord(store.values, 'test', 4, [joined('late')])
   t.like(await store.accept(), { loss: { isEmpty: true } })
-  t.deepEqual([...store.values.keys()], [])
+  t.false(store.values.has(META.entry(4)))
+  t.is((await clusterLog(store)).state.members.size, 0)
 })

@@ -4,7 +4,7 @@ import test from 'ava'
 import { transactionsIn } from '../../../../tc-core/backup/loss/known-transactions.ts'
 import { Salvage } from '../../../../tc-core/backup/loss/salvage.ts'
 import { DEFAULT_LIMITS } from '../../../../tc-core/base/limits.ts'
-import { type Effect, RowReleased } from '../../../../tc-core/core/model/effects.ts'
+import { type Effect, HoldChanged, RowReleased } from '../../../../tc-core/core/model/effects.ts'
 import { State } from '../../../../tc-core/core/state/state.ts'
 import { encodeRecord, RecordKind } from '../../../../tc-core/replication/record.ts'
 import { BranchType, GlobalStatus as S, SAGA_NAME_PREFIX } from '../../../../tc-core/wire/messages/codes.ts'
@@ -116,7 +116,10 @@ test('the new term is higher than all that are left, and the last kept record is
     .lead(3)
     .write([[]], inTerm(2))
   const { replacement } = (await store.accept())!.fragments[0]!
-  t.deepEqual([replacement!.effects, (await store.read()).term], [[], 4])
+  t.deepEqual(
+    [replacement!.effects, (await store.read()).term],
+    [[{ type: HoldChanged.code, xid: '', isOn: true, since: 0 }], 4]
+  )
 })
 
 test('a record with an effect of a later version counts as lost', async (t) => {

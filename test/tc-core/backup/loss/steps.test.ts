@@ -103,11 +103,69 @@ test('an emptied store begins on hold and without transactions, whatever arrives
   t.is(await store.accept(), null)
 })
 
-test('nothing is written to an emptied store whose transactions need nobody', async (t) => {
-  const store = new WrittenStore(0)
-  await store.report(40, [], { from: 41, id: 'of the lost data' })
-  t.like(await store.accept(), { loss: { isEmpty: true, isOnHold: false } })
-  t.deepEqual([...store.values.keys()], [])
+test('an emptied store begins on hold even if no transaction is known', async (t) => {
+  const [reported, unreported] = [new WrittenStore(0), new WrittenStore(0)]
+  await reported.report(40, [], { from: 41, id: 'of the lost data' })
+  for (const [store, evidence] of [
+    [reported, undefined],
+    [unreported, 'its write-ahead log is gone']
+  ] as const) {
+    t.like(await store.accept({ evidence }), { loss: { isEmpty: true, isOnHold: true } })
+    t.true((await store.read()).state.hold.isOn)
+  }
+})
+
+const INCOMPLETE: Record<string, (store: WrittenStore) => Promise<unknown>> = {
+  'the engine has lost an unknown amount': (store) => store.accept({ evidence: 'its write-ahead log is gone' }),
+  'nobody remembers a lost record': (store) => store.write([null, []]).accept(),
+  'a further store is given up': (store) => store.report(1, [], { stores: 2 }).then(() => store.accept()),
+  'a peer has reported the data from before the store was emptied': async (store) => {
+    await store.report(9, [], { id: 'earlier', node: 'peer:a', from: 10 })
+    return store.accept()
+  }
+}
+
+for (const [why, accept] of Object.entries(INCOMPLETE))
+  test(`all fragments are put on hold without a listed transaction if ${why}`, async (t) => {
+    const store = new WrittenStore().write([[]])
+    t.like(await accept(store), { loss: { isOnHold: true } })
+    for (const fragment of [0, 1]) t.true((await store.read(fragment)).state.hold.isOn)
+  })
+
+test('a loss that is wholly known needs no hold, and nor does the report of a stray node', async (t) => {
+  for (const more of [{}, { id: 'other', from: 10 }]) {
+    const store = new WrittenStore().write([[]])
+    await store.report(2, [], more)
+    t.like(await store.accept(), { loss: { isOnHold: false } })
+  }
+})
+
+test('reports in stores that the cluster log has forgotten are listed and removed, but not those of others', async (t) => {
+  const [first, second, third, foreign] = [0, 0, 0, 0].map((n) => new WrittenStore(n)) as WrittenStore[]
+  const knowing = (fragment: number) => [{ fragment, index: 3, xids: [xidOf(1, fragment)] }]
+  for (const [fragment, store] of [first!, second!, third!].entries())
+    await store.report(0, [], { id: 'lost', stores: 3, fragments: knowing(fragment) })
+  await foreign!.report(0, [], { id: 'other', fragments: knowing(3) })
+  const further = async () => [second!, foreign!, third!].map(({ storage }) => storage)
+  const { loss } = (await first!.accept({ further }))!
+  t.deepEqual(
+    loss.transactions.map(({ xid }) => xid),
+    [0, 1, 2].map((fragment) => xidOf(1, fragment))
+  )
+  t.like(loss, { forgottenStores: 2, isOnHold: true })
+  t.deepEqual(
+    [second!, third!, foreign!].map(({ values }) => values.has(META.halt)),
+    [false, false, true]
+  )
+  t.is(await first!.accept({ further }), null)
+})
+
+test('a report of lost records that arrives while the operator reads the list is not thrown away', async (t) => {
+  const store = new WrittenStore().write([[begin(A), branch(A, 1)]])
+  await store.report(1, [])
+  const agree = () => store.report(2, [[A, 2, S.Committing]])
+  await t.throwsAsync(store.accept({ agree }), { message: /n1 has meanwhile reported.*repeat the command/ })
+  t.like(await store.accept(), { loss: { transactions: [{ xid: A, outcome: 'commit' }] } })
 })
 
 test('nothing is written for a fragment that the cluster log has lost', async (t) => {
@@ -205,15 +263,12 @@ test('without the cluster log, fragment 0 stays the only home if all open locks 
   t.is(await homesAfter([], []), 3)
 })
 
-test('a repair that waits is ended without a halt, unless a log has to be replaced', async (t) => {
+test('a repair that waits is given up with a halt and a hold, because the missing process may have known more', async (t) => {
   const call = { id: '1:1', round: 1, names: ['gone'], age: 5, at: 1 }
-  for (const isDamaged of [false, true]) {
-    const store = new WrittenStore().write([[], isDamaged ? null : [], []])
-    store.values.set(META.rollCall, Buffer.from(JSON.stringify(call)))
-    t.like(await store.accept(), { processes: isDamaged ? 'halt' : 'end-call', loss: { isRepairing: true } })
-    t.is(store.slept.includes(HALT_MS), isDamaged)
-    t.is(store.values.get(META.rollCall)?.toString(), isDamaged ? undefined : JSON.stringify({ ...call, isOver: true }))
-  }
+  const store = new WrittenStore().write([[], [], []])
+  store.values.set(META.rollCall, Buffer.from(JSON.stringify(call)))
+  t.like(await store.accept(), { processes: 'halt', loss: { isRepairing: true, isOnHold: true } })
+  t.deepEqual([store.slept.includes(HALT_MS), store.values.has(META.rollCall)], [true, false])
 })
 
 test('a full note about other data halts nobody, so the command adds its own report', async (t) => {

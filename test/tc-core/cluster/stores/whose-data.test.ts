@@ -237,7 +237,7 @@ for (const linearizableReads of [true, false])
       t.like(await accept(cluster, storesOf(cluster, 'AB')), {
         lostRecords: [{ fragment: 'AB'.indexOf(letter) }, undefined]
       })
-      t.is(await (await cluster.running(['AB'])).committed(), 12)
+      t.is(await (await afterHold(cluster, 'AB')).committed(), 12)
     })
 
 for (const hasCopy of [true, false]) {
@@ -312,7 +312,7 @@ test('accept-loss that is interrupted while it refills the first store can be re
   const first = controlled(cluster.stores.get('C')!, { before })
   await t.throwsAsync(accept(cluster, { ...stores, first }), { message: 'killed' })
   t.like(await accept(cluster, stores), { recovered: nodes[0]!.log.version })
-  t.is(await (await cluster.running(['CD'])).committed(), 12)
+  t.is(await (await afterHold(cluster, 'CD')).committed(), 12)
 })
 
 test('accept-loss that is answered late does not lift a later halt', async (t) => {

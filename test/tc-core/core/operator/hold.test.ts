@@ -99,7 +99,6 @@ test('paused transactions outlast the hold with their rows, and go on when an op
   const { h, open, decided } = restored()
   for (const xid of [open, decided]) h.act('pause', xid)
   t.is(h.endHold(), 0)
-  t.false(h.state.hold.hasTraces, 'version 1.0 would roll it back')
   h.restart()
   h.pass(DAY_MS)
   t.like(summaryOf(h.state.live(open)!, null), { status: 'Begin', stage: 'paused' })
@@ -112,7 +111,7 @@ test('paused transactions outlast the hold with their rows, and go on when an op
   h.act('declare', open, COMMITTED)
   h.act('resume', decided)
   t.deepEqual(callsOf(h), [`commit ${open}`, `commit ${decided}`].sort())
-  t.deepEqual([h.state.hold.hasTraces, h.agrees], [true, true])
+  t.true(h.agrees)
 })
 
 test('a transaction with a branch that cannot commit is not declared committed', (t) => {
