@@ -69,6 +69,31 @@ on_oldest_node() { # arguments of ava
   PATH=$(echo "$work"/node/node_modules/node-*/bin):$PATH node_modules/.bin/ava "$@"
 }
 
+# Runs tests in a copy of the checkout that has other versions of pg, mysql2 and Fastify: the oldest or the newest that
+# package.json allows, or with `next` the newest prerelease of Fastify's next major version.
+with_libraries() ( # oldest|newest|next, arguments of ava
+  local folder=$work/libraries-$1 packages
+  if [ ! -d "$folder" ]; then
+    mapfile -t packages < <(node -e '
+      const { dependencies } = require("./package.json")
+      const next = `${parseInt(dependencies.fastify.slice(1)) + 1}.0.0`
+      const wanted = {
+        oldest: (name) => dependencies[name].slice(1),
+        newest: (name) => dependencies[name],
+        next: (name) => (name === "fastify" ? `>=${next}-0 <${next}` : dependencies[name])
+      }[process.argv[1]]
+      for (const name of ["pg", "mysql2", "fastify"]) console.log(`${name}@${wanted(name)}`)' "$1")
+    cp -a . "$folder.new" && cd "$folder.new" || exit 1
+    # npm would keep a version that is installed or locked.
+    rm -rf package-lock.json node_modules/{.package-lock.json,pg,mysql2,fastify}
+    npm install --no-save --no-audit --no-fund --ignore-scripts --legacy-peer-deps "${packages[@]}" || exit 1
+    mv "$folder.new" "$folder"
+  fi
+  cd "$folder" || exit 1
+  grep -m1 '"version"' node_modules/{pg,mysql2,fastify}/package.json
+  node_modules/.bin/ava "${@:2}"
+)
+
 # Debian's etcd is old, so others are built from their Go module.
 build_etcd() ( # version
   mkdir -p "$work/etcd-$1" && cd "$work/etcd-$1" || exit 1
@@ -81,7 +106,7 @@ as_test() { "$@" && echo '1 passed, 0 failed'; }
 
 # Stages run in a shell of their own.
 export work
-export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node build_etcd
+export -f as_test from_conda install_{tools,consul,helm,kubernetes,compose,actionlint,mysql} lint_packages on_oldest_node with_libraries build_etcd
 
 # The number of tests with this result, from ava's closing lines ("3 tests passed") or from a line "3 passed, 0 failed".
 counted() { # result log

@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [bugs, console, coverage, etcd, fuzz, java, oldest, packages, peers, plugin, procedures, processes, quick, seeds, sim, stores, upgrades]
+        part: [bugs, console, coverage, etcd, fuzz, java, libraries, oldest, packages, peers, plugin, procedures, processes, quick, seeds, sim, stores, upgrades]
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/release ${{ matrix.part }}

@@ -8,7 +8,7 @@ import type { Resources } from '../connection/resource.ts'
 import type { Databases } from '../databases/databases.ts'
 import { plainPoolOf } from '../databases/plain-pool.ts'
 import type { Transactions } from '../transactions/transaction.ts'
-import { jdbcUrlOf, type Wrappers } from '../wrapping/wrappers.ts'
+import { checkDriver, jdbcUrlOf, type Wrappers } from '../wrapping/wrappers.ts'
 import { atMode } from './common/connection.ts'
 import { type AtApi, readAtOptions } from './definitions.ts'
 import { driverOf } from './engines.ts'
@@ -49,6 +49,7 @@ export class AtPools {
       const settings = readAtOptions(options)
       const pool = plainPoolOf(given)
       const engine = driverOf(pool).engine(this.#databases.of(pool))
+      checkDriver(pool)
       const schema = new Schema(engine, this.#log)
       const resourceId = settings.resourceId ?? jdbcUrlOf(pool)
       if (this.#wrapped.values().some((other) => other.resourceId === resourceId))

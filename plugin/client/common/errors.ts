@@ -93,6 +93,11 @@ export function invalidOption(name: string, expected: string): SeataError {
   return new SeataError('SEATA_OPTION_INVALID', `${name} must be ${expected}`)
 }
 
+/** For `assertBorrowed`. */
+export function unsupportedVersion(text: string): SeataError {
+  return new SeataError('SEATA_OPTION_INVALID', text)
+}
+
 export function clientClosed(xid?: string): SeataError {
   return new SeataError('SEATA_CLIENT_CLOSED', 'the client is closed', { xid })
 }

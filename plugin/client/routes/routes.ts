@@ -15,6 +15,7 @@ import { checkTransactionOptions, workingInAnyClient } from '../transactions/tra
 import { writerName } from '../transactions/writers.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
 import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
+import { checkCookiePlugin } from './cookie-check.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { checkMethods, exemptionOf, explainExemption, type MethodOptions, runsAlone } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
@@ -108,6 +109,7 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     if (route.config?.transaction === false || served.has(route)) return
     if (asked === undefined) return services.trust && guardPlainRoute(this, route, services.trust)
     served.add(route)
+    checkCookiePlugin(this)
     addHooks(this, route, optionsOf(asked), services)
   })
   // Routes without a transaction meet locks too, on a pool that respects them.

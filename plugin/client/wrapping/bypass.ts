@@ -5,6 +5,7 @@
 // socket, or has released the connection, so the code of another caller could seem to be in that caller's transaction.
 // Hence the pool does its own work outside of all transactions.
 import { EventEmitter } from 'node:events'
+import { unsupportedVersion } from '../common/errors.ts'
 import type { Dialect } from '../databases/database.ts'
 import { isOwnUse } from '../databases/plain-pool.ts'
 import { inCallerContext, withMembers } from '../databases/wrap.ts'
@@ -51,7 +52,7 @@ export class BypassGuard {
     ]
     const { _clients, _allConnections } = pool as Pool
     // The application may hold any of these. An idle one gets its true taker when it is handed out.
-    for (const connection of _clients ?? _allConnections?.toArray() ?? []) this.#noteTaker(connection, true)
+    for (const connection of _clients ?? _allConnections!.toArray()) this.#noteTaker(connection, true)
   }
 
   close(): void {
@@ -90,7 +91,8 @@ export class BypassGuard {
     if (!isApp || isKnown) return connection
     for (const name of METHODS[this.#dialect].send)
       intercept(connection, name, (send, args) => this.#send(connection, send, args))
-    intercept(connection, 'prepare', (prepare, args) => this.#prepare(connection, prepare, args))
+    if (this.#dialect === 'mysql')
+      intercept(connection, 'prepare', (prepare, args) => this.#prepare(connection, prepare, args))
     return connection
   }
 
@@ -169,7 +171,8 @@ export class BypassGuard {
 
 /** Replaces a method of one object. Returns a function that undoes it. */
 function intercept(target: object, name: string, run: (original: Method, args: unknown[]) => unknown): () => void {
-  if (!Reflect.get(target, name)) return ignore
+  if (!isFunction(Reflect.get(target, name)))
+    throw unsupportedVersion(`this version of the driver lacks the method ${name}`)
   const own = Object.hasOwn(target, name) ? (Reflect.get(target, name) as Method) : undefined
   const install = (value: Method) =>
     void Object.defineProperty(target, name, { value, writable: true, configurable: true })

@@ -1,4 +1,6 @@
 // A pool of `mysql2` whose statements take part in the global transaction of the code that sends them.
+import { assertBorrowed } from '../../../tc-core/base/borrowed.ts'
+import { unsupportedVersion } from '../common/errors.ts'
 import { argumentsAtCall } from '../databases/arguments.ts'
 import { READ_ONLY } from '../databases/mysql.ts'
 import type { Callback, ConnectionConfig, Pool } from '../databases/mysql-driver.ts'
@@ -29,6 +31,12 @@ interface Connection extends Sender, PausableConnection {
 interface Prepared {
   readonly query: string
   execute(values?: unknown, callback?: unknown): Command
+}
+
+export function checkMysqlInternals(pool: Pool): void {
+  assertBorrowed('mysql2', pool, ['_allConnections', '_freeConnections'], unsupportedVersion)
+  const command = commandOf(pool, [{ sql: '' }])
+  assertBorrowed('mysql2', command, ['_queryOptions', '_streamFactory', '_connection'], unsupportedVersion)
 }
 
 /** @returns the members that replace those of `given`, which is `pool` or its form with promises */

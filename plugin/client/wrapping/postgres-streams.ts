@@ -1,5 +1,7 @@
 // Cursors, streams and COPY of `pg`. Their libraries expect neither to wait for a turn, nor that a rollback closes
 // their connection. A reader that hangs in either case would never release that connection.
+import { assertBorrowed } from '../../../tc-core/base/borrowed.ts'
+import { unsupportedVersion } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 
 /** What we use of pg-cursor, pg-query-stream and pg-copy-streams. Each has only some of it. */
@@ -69,6 +71,8 @@ function watchEarlyEnd(stream: Stream): () => boolean {
 /** A cursor ignores errors once it has its last row, but completes that read only when the database is ready again. */
 function reportLateError(stream: Stream): void {
   const { handleError, cursor = stream as Cursor } = stream
+  // A cursor cannot be seen before its first use. Streams of COPY have no state.
+  if (cursor.state === 'initialized') assertBorrowed('pg-cursor', cursor, ['_cb'], unsupportedVersion)
   stream.handleError = (error, connection) => {
     const { state, _cb: endRead, _error: earlier } = cursor
     if (state !== 'done' || !endRead || earlier) return handleError?.call(stream, error, connection)

@@ -1,5 +1,7 @@
 // A pool of `pg` whose statements take part in the global transaction of the code that sends them.
 import type { EventEmitter } from 'node:events'
+import { assertBorrowed } from '../../../tc-core/base/borrowed.ts'
+import { unsupportedVersion } from '../common/errors.ts'
 import { argumentsAtCall } from '../databases/arguments.ts'
 import { ownUse } from '../databases/plain-pool.ts'
 import { deliver, inCallerContext, withMembers } from '../databases/wrap.ts'
@@ -40,6 +42,10 @@ interface Wrapped {
 type RefusalOf = (query: unknown) => Error | undefined
 
 const ignore = () => {}
+
+export function checkPgInternals(pool: object): void {
+  assertBorrowed('pg', pool, ['_clients', '_pulseQueue'], unsupportedVersion)
+}
 
 /** @returns the members that replace those of the pool */
 export function pgMembers(pool: Pool, mode: Mode, refusalOf: RefusalOf): Record<string, unknown> {

@@ -33,8 +33,8 @@ import { withMembers } from '../databases/wrap.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 import { BypassGuard } from './bypass.ts'
 import type { Mode } from './mode.ts'
-import { mysqlMembers } from './mysql.ts'
-import { type Pool as PgPool, pgMembers } from './postgres.ts'
+import { checkMysqlInternals, mysqlMembers } from './mysql.ts'
+import { checkPgInternals, type Pool as PgPool, pgMembers } from './postgres.ts'
 import { Prisma } from './prisma.ts'
 
 export class Wrappers {
@@ -60,6 +60,13 @@ export class Wrappers {
   close(): void {
     for (const guard of this.#guards) guard.close()
   }
+}
+
+/** Throws if the driver lacks something that a wrapper needs. Call it before anything is declared for the pool. */
+export function checkDriver(pool: object): void {
+  const inner = mysqlPoolOf(pool) as MysqlPool | undefined
+  if (inner) checkMysqlInternals(inner)
+  else checkPgInternals(pool)
 }
 
 /** The resource id that a Java service would give the database of this pool. */
