@@ -16,6 +16,7 @@ import type { Keys } from './keys.ts'
 import type { KnownHosts } from './known-hosts.ts'
 import { loginRoutes, TOKEN_OF_NOBODY } from './login-routes.ts'
 import type { Policy } from './policy.ts'
+import { ownerOf } from './socket-owner.ts'
 
 /** How often the reader of an event stream is checked again (ms). */
 const RECHECK_MS = 5_000
@@ -38,6 +39,11 @@ interface Refusal {
 }
 
 const UNKNOWN: Refusal = { status: 401, error: 'this needs a login or a token' }
+const OTHER_USER: Refusal = {
+  status: 401,
+  error:
+    "this needs a login or a token, because only root and the server's user need none on its machine. Run commands as one of them, or list this route group in the option open"
+}
 const NOT_ENCRYPTED: Refusal = {
   status: 400,
   error:
@@ -67,7 +73,7 @@ export class HttpAccess {
 
   async #check(request: FastifyRequest, reply: FastifyReply, prefix: string): Promise<FastifyReply | undefined> {
     const caller = await this.#identities.find(request)
-    const refusal = this.#refusalOf(request, caller)
+    const refusal = await this.#refusalOf(request, caller)
     if (!refusal) {
       if (caller) setCaller(request, caller)
       if (routeOf(request, prefix) === '/api/v1/stream') this.#watch(request, reply, caller)
@@ -80,7 +86,7 @@ export class HttpAccess {
     return reply.send({ ...body, ...(status === 401 && { login: this.#waysIn() }) })
   }
 
-  #refusalOf(request: FastifyRequest, caller: Identity | null): Refusal | null {
+  async #refusalOf(request: FastifyRequest, caller: Identity | null): Promise<Refusal | null> {
     const { policy, hosts, needsTls } = this.#options
     const need = needOf(request)
     if (policy.reach === 'private' || need === 'seata-login') return null
@@ -97,7 +103,10 @@ export class HttpAccess {
     const refusal = caller ? this.#refusalOfRole(request, need, caller) : unknown(request)
     if (!refusal || !(isOpen || policy.trustsLoopback)) return refusal
     const error = isOpen ? hosts.whyForeign(request, isEncrypted) : hosts.whyNotLocal(request)
-    return error === null ? null : { status: 403, error }
+    if (error !== null) return { status: 403, error }
+    if (isOpen || isForClients) return null
+    const owner = await ownerOf(request.socket)
+    return owner === 'other' || owner === 'closed' ? (caller ? refusal : OTHER_USER) : null
   }
 
   #refusalOfRole(request: FastifyRequest, need: Need, caller: Identity): Refusal | null {
@@ -121,7 +130,7 @@ export class HttpAccess {
     if (caller?.isSigned) return
     const stop = every(backgroundClock, RECHECK_MS, async () => {
       const now = await this.#identities.find(request)
-      if (now?.role !== caller?.role || this.#refusalOf(request, now)) reply.raw.destroy()
+      if (now?.role !== caller?.role || (await this.#refusalOf(request, now))) reply.raw.destroy()
     })
     // The caller may have left while the login was checked.
     finished(reply.raw, stop)

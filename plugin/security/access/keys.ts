@@ -57,16 +57,18 @@ export class Keys {
   /**
    * Lets the commands on this machine in, at a port of our routes.
    * @param isTemporary whether the system has chosen the port, so that no later process will use its file
+   * @param isNeeded false if only other users of this machine need a credential, which is worth no line in the log
    */
-  admitCommands(port: number, isTemporary: boolean): void {
+  admitCommands(port: number, isTemporary: boolean, isNeeded = true): void {
     if (this.hasClusterKey || this.#filed.has(port)) return
     try {
       const file = keyFileOf(port)
       this.#filed.set(port, ensureKeyFile(file))
       if (isTemporary) this.#temporaryFiles.push(file)
-      this.#logger.info({ port, file }, 'HTTP needs a credential: `fastify-seata console` prints a link that logs in')
+      if (isNeeded)
+        this.#logger.info({ port, file }, 'HTTP needs a credential: `fastify-seata console` prints a link that logs in')
     } catch (error) {
-      this.#logger.warn(
+      this.#logger[isNeeded ? 'warn' : 'debug'](
         { port, trouble: (error as Error).message },
         'commands cannot log in, because no key file can be written: set XDG_STATE_HOME to a writable folder, or set clusterKey'
       )

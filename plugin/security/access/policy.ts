@@ -58,7 +58,7 @@ export class Policy {
     return isPublicPassword(this.#options.config.consolePassword) && !this.#namesPeople
   }
 
-  /** Whether the routes are open to this machine, because nobody else reaches them and no credential is configured. */
+  /** Whether the routes are open to this user and root, because no network reaches them and no credential is set. */
   get trustsLoopback(): boolean {
     return this.reach === 'loopback' && this.#options.config.clusterKey === '' && !this.hasLogins
   }

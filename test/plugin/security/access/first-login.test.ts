@@ -62,8 +62,8 @@ linuxTest('on a network, the process makes a key with which commands and their l
   t.false(existsSync(keyFileOf(port)), 'the file of a port that the system chose is removed')
 })
 
-test('where no credential is needed, there is no key file, and the link has no ticket', async (t) => {
-  const { port, status } = await start(t, LOOPBACK)
+test('where nobody needs a credential, the link has no ticket', async (t) => {
+  const { port, status } = await start(t, { ...LOOPBACK, open: 'api' })
   t.is(await status(), 200)
   t.deepEqual(await runCommand(['console', '--at', `127.0.0.1:${port}`]), [`http://127.0.0.1:${port}/ui/`])
 })
