@@ -16,9 +16,12 @@ pool.on('error', (error) => app.log.warn(error, 'a connection to PostgreSQL brok
 // In production, the scope is the customer who has logged in.
 const idempotency = { pool, scope: () => 'everybody' }
 
-// The proxy decides. The order service reports every failure in its status, so no commitIf is needed.
+// The proxy decides. The order service reports every failure in its status.
 const orders = { upstream: ORDERS_URL!, prefix: '/orders', rewritePrefix: '/orders', httpMethods: ['POST'] }
-await app.register(proxy, app.seata.proxied(orders, { name: 'order', methods: ['POST'], timeout: 30_000, idempotency }))
+await app.register(
+  proxy,
+  app.seata.proxied(orders, { commitIf: 'status', name: 'order', methods: ['POST'], timeout: 30_000, idempotency })
+)
 
 await app.listen({ host: '127.0.0.1', port: Number(PORT) })
 console.log(`listening on ${PORT}`)

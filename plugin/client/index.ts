@@ -29,7 +29,7 @@ export { type MigrateOptions, migrate, migrationSql } from './instance/migrate.t
 export type { UpstreamAnswer } from './routes/commit-if.ts'
 export type { IdempotencyOptions } from './routes/idempotency.ts'
 export type { Trust } from './routes/incoming.ts'
-export { type SeataClientOptions, seataClient as default, seataClient } from './routes/plugin.ts'
+export { type ProxyTransaction, type SeataClientOptions, seataClient as default, seataClient } from './routes/plugin.ts'
 export type { RouteTransaction } from './routes/routes.ts'
 export type { Labels } from './transactions/labels.ts'
 export type { JoinOptions, Propagation, Transaction, TransactionOptions } from './transactions/transaction.ts'

@@ -27,8 +27,8 @@ app.post('/', { config: { transaction: { timeout: 1_000 } } }, async (request) =
   transaction.setRollbackOnly('a reason')
   return request.routeOptions.config.transaction
 })
-app.seata.proxied({ upstream: 'a' }).upstream satisfies string
-app.seata.proxied({ upstream: 'a' }, { timeout: 1_000 })
+app.seata.proxied({ upstream: 'a' }, { commitIf: () => true }).upstream satisfies string
+app.seata.proxied({ upstream: 'a' }, { commitIf: () => true, timeout: 1_000 })
 
 const { xid, outcome, isPending } = new SeataError('SEATA_ROLLED_BACK', 'a text')
 export const details: [string?, Outcome?, boolean?] = [xid!, outcome!, isPending!]
@@ -41,5 +41,7 @@ export const double: Transaction = {
   setRollbackOnly: nothing,
   label: nothing,
   commit: async () => {},
-  run: async (work) => work(double)
+  run: async (work) => work(double),
+  // The upgrade step for 3.0.0. The spread lets the last release accept these members.
+  ...{ refuse: nothing, bind: <T>(target: T) => target }
 }

@@ -4,16 +4,19 @@
 // if the retry registers its branch before the coordinator has answered the check, as during a failover. It also
 // happens if the app has passed `transaction.xid` on without calling `headers()`.
 import querystring from 'node:querystring'
+import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { inline } from '../../../tc-core/base/texts.ts'
 import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { SeataError } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
 import { type LoggedCall, UPSTREAM } from '../transactions/call-log.ts'
-import type { Finding } from '../transactions/foreign-branches.ts'
+import { type Finding, parseNaming } from '../transactions/foreign-branches.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import {
+  BRANCHES_HEADER,
   HAS_WORKED_HEADER,
   NO_WORK_HEADER,
+  OUTSIDE_WRITE_HEADER,
   REASON_HEADER,
   ROLLBACK_ONLY_HEADER,
   WORK_HEADER,
@@ -31,6 +34,7 @@ const KEEPS_WORK = 'has failed after it had changed data'
 const IS_REPEATED = 'got a request again, and may have done its work twice'
 const NO_RETRIES = 'turn off the retries of this request, and repeat the whole transaction instead'
 const NO_XID = "forward a read without the XID, inside seata.transaction({ propagation: 'notSupported' }, work)"
+const NO_COMMIT = 'repeat the whole transaction'
 const MAY_FAIL = 'to go on without this call, make it inside seata.mayFail'
 /** These system calls come before the first byte of a request. */
 const CONNECTING: readonly unknown[] = ['getaddrinfo', 'connect']
@@ -41,7 +45,7 @@ const DOUBTS = {
   untold: "The coordinator has not ruled that out, which Seata's server never does"
 }
 
-const nothing = async () => {}
+const warnings = new WeakMap<object, RateLimited>()
 
 export class Call {
   readonly kind: CallKind
@@ -54,6 +58,8 @@ export class Call {
   #hasLeftNothing: boolean | undefined
   /** An earlier request of this call may have left work, before a retry or a redirect. */
   #mayHaveWorked = false
+  /** The branches that the answers of this call have named. They count once the caller has got the last answer. */
+  readonly #named: string[] = []
 
   /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
   constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, mayFail: boolean) {
@@ -73,21 +79,44 @@ export class Call {
     if (this.#logged.origin === UPSTREAM) this.#logged.origin = URL.parse(url)?.origin ?? UPSTREAM
   }
 
-  /** Reports the status of the answer, or why there is none. Only the first report counts. */
+  /** Reports the status of the answer, or why there is none. An error after a status means that the body broke off. */
   readonly end = (result: number | Error): void => {
     const release = this.#release
-    if (!release) return
-    this.#release = undefined
     const isAnswer = typeof result === 'number'
+    if (!release) return isAnswer ? undefined : this.#breakOff()
+    this.#release = undefined
     this.#transaction.callLog.end(this.#logged, isAnswer ? result : 0)
     const hasFailed = !isAnswer || result >= 500
-    if (this.#mayHaveWorked || !(this.#hasLeftNothing ?? neverConnected(result))) this.#transaction.noteBranch()
+    this.#mayHaveWorked ||= !(this.#hasLeftNothing ?? neverConnected(result))
+    if (this.#mayHaveWorked) this.#transaction.noteBranch()
+    if (!hasFailed || !this.#mayHaveWorked)
+      for (const id of this.#named) this.#transaction.foreignBranches.named.add(id)
+    else if (this.#mayFail) this.#forbidUnnamed(isAnswer ? `answered ${result}` : 'did not answer')
     if (hasFailed && !this.#mayFail) {
       const reason = isAnswer ? `answered ${result}` : 'did not answer'
       if (this.kind === 'read') this.#forbidBranches(`${reason}, and may have done a part of its work`)
       else this.#transaction.markFailed(this.#error(reason, `: ${MAY_FAIL}`, isAnswer ? undefined : result))
     }
     release()
+  }
+
+  /** Code in `mayFail` takes such a call for a failure, although the status has said otherwise. */
+  #breakOff(): void {
+    if (!this.#mayFail || !this.#mayHaveWorked) return
+    for (const id of this.#named) this.#transaction.foreignBranches.named.delete(id)
+    this.#forbidUnnamed('broke its answer off')
+  }
+
+  /** The caller goes on as if the optional call had done nothing. So none of its work may commit. */
+  #forbidUnnamed(reason: string): void {
+    const { foreignBranches, isEnded, isLauncher } = this.#transaction.outermost
+    if (isEnded) return
+    foreignBranches.areForbidden = true
+    // A participant does not know the branches of its callers, so it leaves the check to them if it can.
+    if (!isLauncher && foreignBranches.isReadByCaller) return
+    // A branch that is found may also be that of a service that names none.
+    const find = () => foreignBranches.findLasting().then((one) => (one === 'found' ? 'unclear' : one))
+    this.#checkBeforeCommit(Call, find, `${reason}, and may have done its work`, NO_COMMIT)
   }
 
   /**
@@ -101,8 +130,13 @@ export class Call {
       this.#logged.reason = inline(querystring.unescape(String(header(REASON_HEADER) ?? '')), MAX_REASON)
     }
     this.#transaction.writers.noteAnswer(header(WRITERS_HEADER))
+    if (header(OUTSIDE_WRITE_HEADER)) this.#transaction.outermost.hasOutsideWrite = true
     this.#hasLeftNothing = leavesNothing(header)
+    const { ids, forbidsOthers } = parseNaming(header(BRANCHES_HEADER))
+    if (status < 500 || this.#hasLeftNothing) this.#named.push(...ids)
+    if (forbidsOthers) this.#forbidUnnamed('has made an optional call that failed')
     const verdict = header(ROLLBACK_ONLY_HEADER)
+    warnOfRefusal(this.#transaction, this.#logged.origin, verdict)
     if (verdict) this.#forbidCommit(IS_ROLLBACK_ONLY, remedyIn(verdict))
     // Services of 1.0 and in other languages keep their work after a failure, and say only that.
     else if (status >= 400 && header(HAS_WORKED_HEADER)) this.#forbidCommit(KEEPS_WORK)
@@ -150,23 +184,17 @@ export class Call {
     this.#checkBeforeCommit(foreignBranches, () => foreignBranches.find(), reason, `${NO_XID}, or let the request fail`)
   }
 
-  /**
-   * Adds a check that can veto the commit, as the prepare of a branch can.
-   * @param key checks with the same key run only once
-   */
+  /** Prevents the commit unless the coordinator rules out that the call has left a branch. */
   #checkBeforeCommit(key: object, find: () => Promise<Finding>, reason: string, remedy: string): void {
-    if (this.#transaction.isEnded) return this.#forbidCommit(reason, remedy)
-    this.#transaction.openBranch(key, (owner) => ({
-      prepare: async () => {
-        const finding = await owner.withinTimeout(find())
-        if (finding === 'none') return
-        const error = this.#error(reason, `. ${DOUBTS[finding]}: ${remedy}`)
-        owner.forbidCommit(error)
-        throw error
-      },
-      abort: nothing,
-      settle: nothing
-    }))
+    const owner = this.#transaction.outermost
+    if (owner.isEnded) return this.#forbidCommit(reason, remedy)
+    owner.checkBeforeCommit(key, async () => {
+      const finding = await owner.withinTimeout(find())
+      if (finding === 'none') return
+      const error = this.#error(reason, `. ${DOUBTS[finding]}: ${remedy}`)
+      owner.forbidCommit(error)
+      throw error
+    })
   }
 
   #error(reason: string, advice = '', cause?: unknown): SeataError {
@@ -191,7 +219,17 @@ export function checkWithheld(transaction: ManagedTransaction, origin: string, v
   const err = new SeataError('SEATA_CALL_FAILED', text, { xid: transaction.xid })
   // The commit does not wait for such a call, and whoever has not awaited it will not look at its status.
   if (transaction.isEnded) transaction.log.error({ err }, `${origin} has refused a call that nobody awaited: ${remedy}`)
+  else warnOfRefusal(transaction, origin, verdict)
   transaction.markFailed(err)
+}
+
+/** A verdict with a remedy comes from a request that could not join. The app may pass on only its status 400. */
+function warnOfRefusal({ xid, log }: ManagedTransaction, origin: string, verdict: unknown): void {
+  const remedy = verdict && remedyIn(verdict)
+  if (!remedy) return
+  warnings
+    .getOrInsertComputed(log, () => new RateLimited())
+    .pass(performance.now(), (held) => log.warn({ xid, origin, held }, `a service has refused a call: ${remedy}`))
 }
 
 function remedyIn(verdict: unknown): string | undefined {

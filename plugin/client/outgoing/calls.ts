@@ -27,6 +27,8 @@ export class Calls {
   /** Plans a call, and tells its transaction what must be known of it. After `wait`, use `transactions.admit`. */
   plan(call: OutgoingCall, place: CallerPlace = this.transactions.place()): Plan {
     const plan = planCall(place, call)
+    if (plan.outsideWriteOf) plan.outsideWriteOf.outermost.hasOutsideWrite = true
+    if (plan.isWriteAfterFailure) this.transactions.noteWorkAfterFailure()
     if (plan.kind === 'untouched' && plan.isLate) {
       this.transactions.giveUpFailed()
       this.transactions.noteLateWork()

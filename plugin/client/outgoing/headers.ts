@@ -20,6 +20,13 @@ export const ROLLBACK_ONLY_HEADER = 'seata-rollback-only'
 export const HAS_WORKED_HEADER = 'seata-has-worked'
 /** In an answer that has certainly left no work. A call with neither of these two headers may have left some. */
 export const NO_WORK_HEADER = 'seata-no-work'
+/**
+ * In a request, this header says that the caller reads it in the answer. There it names the branches
+ * that the request has left: see transactions/foreign-branches.ts.
+ */
+export const BRANCHES_HEADER = 'seata-branches'
+/** In the answer of a participant with `hasOutsideWrite`. */
+export const OUTSIDE_WRITE_HEADER = 'seata-outside-write'
 
 /**
  * In a request, this header asks for a work report. In the answer, it holds the report: see
@@ -29,14 +36,21 @@ export const WORK_HEADER = 'seata-work'
 /** Accompanies the report of a failure: which service has refused, and with which code. */
 export const REASON_HEADER = 'seata-reason'
 /** The client removes these headers from an answer, because the app may relay the answer to an outside caller. */
-export const REPORT_HEADERS: readonly string[] = [WORK_HEADER, REASON_HEADER, NO_WORK_HEADER, WRITERS_HEADER]
+export const REPORT_HEADERS: readonly string[] = [
+  WORK_HEADER,
+  REASON_HEADER,
+  NO_WORK_HEADER,
+  WRITERS_HEADER,
+  BRANCHES_HEADER,
+  OUTSIDE_WRITE_HEADER
+]
 
 /**
  * The headers for a call whose answer the client reads. The request for a report has the XID as its value, which an
  * outside caller of a proxy cannot know.
  */
 export function callHeaders(transaction: ManagedTransaction): Record<string, string> {
-  return { ...joinHeaders(transaction), [WORK_HEADER]: transaction.xid }
+  return { ...joinHeaders(transaction), [WORK_HEADER]: transaction.xid, [BRANCHES_HEADER]: 'true' }
 }
 
 /** What a callee needs to join. */
@@ -56,7 +70,7 @@ export function xidsIn(headers: Iterable<readonly [name: string, value: unknown]
 
 /** Whether a header belongs to a call in a transaction, and so must not reach an origin that gets no XID. */
 export function isCallHeader(name: string): boolean {
-  return isXidHeader(name) || name === WORK_HEADER || name === WRITERS_HEADER
+  return isXidHeader(name) || [WORK_HEADER, WRITERS_HEADER, BRANCHES_HEADER].includes(name)
 }
 
 export function xidHeaders(xid: string): Record<string, string> {

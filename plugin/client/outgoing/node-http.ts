@@ -85,6 +85,7 @@ export function watchNodeHttp(calls: Calls): () => void {
     if (REPORT_HEADERS.some((name) => response.headers[name]))
       for (const form of [response.headersDistinct ?? {}, response.headers, response.rawHeaders]) removeReport(form)
     call.end(response.statusCode!)
+    response.once('close', () => response.complete || call.end(new Error('the answer broke off')))
   }
 
   subscribe('http.client.request.created', onRequest)

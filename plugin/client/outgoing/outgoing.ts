@@ -92,7 +92,7 @@ export class Outgoing {
     const plan = this.#calls.plan({ method: request.method, isListed, xids: [], canWait: false })
     if (plan.kind === 'untouched' || plan.kind === 'wait') return
     const { transaction } = plan
-    if (OTHER_RUNTIME === 'Bun') return plan.kind === 'withhold' ? undefined : refuseBypass(request, transaction)
+    if (OTHER_RUNTIME === 'Bun') return isListed ? refuseBypass(request, transaction) : undefined
     if (plan.kind === 'withhold') return void request.addHeader(WITHHELD_HEADER, 'true')
     // The app may pass on only the callee's refusal, which names no cure.
     const err = refuseOwnDispatcher(request, transaction)

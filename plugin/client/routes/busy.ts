@@ -3,7 +3,8 @@
 import type { FastifyReply } from 'fastify'
 import { WRAPPED } from '../common/reasons.ts'
 import { isConflict } from '../databases/lock-waits.ts'
-import { withStatus } from './response.ts'
+import { followsOutsideWrite } from '../transactions/transaction-manager.ts'
+import { removeHeader, withStatus } from './response.ts'
 
 const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
 const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']
@@ -14,9 +15,22 @@ const TRANSIENT_STATE = /^(08|25006|25P0[34]|40|5[3578]|70|HY|XA)/
 
 /** For an `onError` hook. A status that the application has chosen stays. */
 export function markIfBusy(reply: FastifyReply, error: Error & { statusCode?: number }): void {
-  if (!isTemporary(error) || !Object.isExtensible(error) || (error.statusCode ?? 503) !== 503) return
+  if (
+    !isTemporary(error) ||
+    followsOutsideWrite(error) ||
+    !Object.isExtensible(error) ||
+    (error.statusCode ?? 503) !== 503
+  )
+    return
   withStatus(error, 503)
   inviteRetry(reply)
+}
+
+/** Lets the error handler see the status that will leave, so that its body agrees with it. */
+export function withdrawInvitation(reply: FastifyReply, error: unknown): void {
+  if (!(error instanceof Error) || Reflect.get(error, 'statusCode') !== 503 || !Object.isExtensible(error)) return
+  withStatus(error, 500)
+  removeHeader(reply.code(500), 'retry-after')
 }
 
 export function inviteRetry(reply: FastifyReply): void {

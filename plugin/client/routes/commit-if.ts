@@ -13,10 +13,6 @@ export interface UpstreamAnswer {
 }
 
 export interface AnswerOptions {
-  /**
-   * Called for an answer with a status below 400. Unless it returns true, the transaction is rolled back. The caller
-   * gets the answer in both cases.
-   */
   readonly commitIf?: ((answer: UpstreamAnswer, request: FastifyRequest) => boolean | Promise<boolean>) | undefined
   /** The longest stream that is read before the commit, in bytes. Default: 1 MiB. */
   readonly bufferLimit?: number | undefined
@@ -24,8 +20,26 @@ export interface AnswerOptions {
 
 export const DEFAULT_BUFFER_LIMIT = 1024 * 1024
 
-export function checkAnswerOptions({ commitIf, bufferLimit }: AnswerOptions): void {
-  if (commitIf !== undefined && typeof commitIf !== 'function') throw invalidOption('commitIf', 'a function')
+/** The options as the app gives them. */
+export interface GivenAnswerOptions extends Omit<AnswerOptions, 'commitIf'> {
+  /**
+   * A function that is called for an answer with a status below 400. Unless it returns true, the transaction is rolled
+   * back. The caller gets the answer in both cases. `'status'` says that every failure has a status of 400 or above.
+   */
+  readonly commitIf?: AnswerOptions['commitIf'] | 'status'
+}
+
+/** The app's own handler can throw, but only the app knows how a backend reports a failure. */
+export function checkForProxy<Options extends GivenAnswerOptions>(options: Options): Options {
+  if (options.commitIf) return options
+  const choices =
+    "a function that recognizes a successful answer, or 'status' if the backend reports every failure with a status of 400 or above"
+  throw invalidOption('commitIf', `set for a transactional proxy: ${choices}`)
+}
+
+export function checkAnswerOptions({ commitIf = 'status', bufferLimit }: GivenAnswerOptions): void {
+  if (commitIf !== 'status' && typeof commitIf !== 'function')
+    throw invalidOption('commitIf', "a function, or 'status'")
   if (bufferLimit !== undefined && !(Number.isSafeInteger(bufferLimit) && bufferLimit >= 0))
     throw invalidOption('bufferLimit', 'a number of bytes')
 }

@@ -4,15 +4,27 @@ import type { FastifyReply } from 'fastify'
 import type { Handler } from '../transactions/transaction.ts'
 import { isCallerGone } from './response.ts'
 
+/** What only the exchange of the request knows. */
+interface HandlerExchange {
+  readonly isHandlerReplaced: boolean
+  refuse(cause: Error): void
+}
+
 export class RouteHandler implements Handler {
   isAsync = false
   delay: string | undefined
   readonly #reply: FastifyReply
+  readonly #exchange: HandlerExchange
   #state: 'called' | 'promised' | 'ended' = 'called'
   #ended: PromiseWithResolvers<void> | undefined
 
-  constructor(reply: FastifyReply) {
+  constructor(reply: FastifyReply, exchange: HandlerExchange) {
     this.#reply = reply
+    this.#exchange = exchange
+  }
+
+  get isReplaced(): boolean {
+    return this.#exchange.isHandlerReplaced
   }
 
   get isRunning(): boolean {
@@ -29,6 +41,10 @@ export class RouteHandler implements Handler {
 
   async whenEnded(): Promise<void> {
     if (this.isRunning) await (this.#ended ??= Promise.withResolvers()).promise
+  }
+
+  refuse(cause: Error): void {
+    this.#exchange.refuse(cause)
   }
 
   notePromise(result: PromiseLike<unknown>): void {

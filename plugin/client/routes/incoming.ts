@@ -1,9 +1,11 @@
 // What a request says about its caller's transaction. That is hidden from the app, and used only if the app trusts the
 // caller. A request from inside a transaction joins it or is refused, because its work would outlast a rollback.
 import type { FastifyReply, FastifyRequest } from 'fastify'
+import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { SeataError } from '../common/errors.ts'
 import { checkXid, XID_HEADERS } from '../common/xid.ts'
 import {
+  BRANCHES_HEADER,
   ROLLBACK_ONLY_HEADER,
   WITHHELD_HEADER,
   WORK_HEADER,
@@ -25,6 +27,7 @@ interface Offer {
   /** The transaction of this process that has called `app.inject`. */
   injector?: ManagedTransaction
   writers?: unknown
+  readsBranches?: true
   /** The time of the arrival, if the caller has asked for a work report. */
   arrival?: number
 }
@@ -38,18 +41,21 @@ interface PlainRouteFacts {
 }
 
 const NAMES = XID_HEADERS.map((name) => name.toLowerCase())
-const HIDDEN = [...XID_SPELLINGS, WITHHELD_HEADER, WORK_HEADER, WRITERS_HEADER]
+const HIDDEN = [...XID_SPELLINGS, WITHHELD_HEADER, WORK_HEADER, WRITERS_HEADER, BRANCHES_HEADER]
 const OUTSIDE = "or make the call with the propagation notSupported, or in an action with nested: 'outside'"
 const REFUSALS = {
   plainRoute: 'its route does not say whether it joins: set config.transaction to true, or to false if it runs alone',
   staleRead:
-    'XA hides what that has written in this service: set config.transaction to false if the route needs none of it',
+    'XA hides what an earlier call of that transaction has written in this service: let that call return the value. Only if this route needs none of those writes, set its config.transaction to false',
+  writeOfRead:
+    'its route does not join, and has tried to write: set config.transaction to true, or to false if the write is meant to outlast a rollback',
   untrusted: 'the option trust does not accept its caller',
   withheld: `has no XID: list this service in the caller's propagateTo, ${OUTSIDE}`,
   injected: `has no XID: give app.inject the headers of seata.headers(), ${OUTSIDE}`
 }
 
 const offers = new WeakMap<FastifyRequest, Offer>()
+const warnings = new WeakMap<object, RateLimited>()
 
 /**
  * Removes our headers from the request, because a proxy forwards all headers, and Java services join any XID that they
@@ -64,6 +70,7 @@ export function takeOffer(request: FastifyRequest, injector: ManagedTransaction 
   if (injector) offer.injector = injector
   if (headers[WITHHELD_HEADER]) offer.isWithheld = true
   if (offer.xids.includes(headers[WORK_HEADER])) offer.arrival = performance.now()
+  if (offer.arrival !== undefined && headers[BRANCHES_HEADER]) offer.readsBranches = true
   offer.writers ??= headers[WRITERS_HEADER]
   offers.set(request, offer)
   for (const name of HIDDEN) if (headers[name] !== undefined) delete headers[name]
@@ -73,6 +80,14 @@ export function takeOffer(request: FastifyRequest, injector: ManagedTransaction 
 export function msSinceArrival(request: FastifyRequest): number | undefined {
   const arrival = offers.get(request)?.arrival
   return arrival === undefined ? undefined : performance.now() - arrival
+}
+
+/** Tells a joined transaction what the request says about its caller. */
+export function describeCaller(request: FastifyRequest, transaction: ManagedTransaction): void {
+  const offer = offers.get(request)
+  transaction.writers.noteCaller(offer?.writers)
+  transaction.isCallerOurs = offer?.arrival !== undefined
+  if (offer?.readsBranches) transaction.foreignBranches.isReadByCaller = true
 }
 
 /** See transactions/writers.ts. */
@@ -109,6 +124,20 @@ export function refuseOnPlainRoute(reply: FastifyReply, service: PlainRouteFacts
   return isStale ? refuse(reply, REFUSALS.staleRead) : undefined
 }
 
+export function hasOffer(request: FastifyRequest): boolean {
+  return offers.has(request)
+}
+
+/** Rejects if `trust` does. */
+export async function isFromTrustedTransaction(request: FastifyRequest, trust: Trust | undefined): Promise<boolean> {
+  const { xids = [], injector, isWithheld } = offers.get(request) ?? {}
+  return injector !== undefined || ((xids.length > 0 || isWithheld === true) && (await trust?.(request)) === true)
+}
+
+export function refuseWriteOfRead(reply: FastifyReply): Error {
+  return refuse(reply, isWithheld(reply.request) ? REFUSALS.withheld : REFUSALS.writeOfRead)
+}
+
 /** The caller's XID, whether it is trusted or not. */
 export function offeredXid(request: FastifyRequest): unknown {
   return offers.get(request)?.xids[0]
@@ -134,6 +163,11 @@ export async function refuseWithheld(reply: FastifyReply, trust: Trust | undefin
 function refuse(reply: FastifyReply, problem: string): Error {
   const message = `the request comes from a transaction, but ${problem}`
   const error = new SeataError('SEATA_NOT_JOINED', message)
+  const { method, routeOptions, server } = reply.request
+  // The status 400 alone would look like a customer's mistake, but the cause is in the deployment.
+  warnings
+    .getOrInsertComputed(server, () => new RateLimited())
+    .pass(performance.now(), (held) => reply.log.warn({ route: `${method} ${routeOptions.url}`, held }, message))
   reply.header(ROLLBACK_ONLY_HEADER, message).header('cache-control', 'no-store')
   offers.get(reply.request)?.injector?.markFailed(new SeataError('SEATA_CALL_FAILED', message, { cause: error }))
   return withStatus(error, 400)

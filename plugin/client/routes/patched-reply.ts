@@ -3,7 +3,7 @@
 import { finished } from 'node:stream'
 import type { FastifyReply } from 'fastify'
 import type { From, FromOptions } from './reply-from.ts'
-import { isCallerGone, onClose } from './response.ts'
+import { discard, isCallerGone, onClose } from './response.ts'
 
 type Send = FastifyReply['send']
 
@@ -125,6 +125,18 @@ function guardRaw(raw: FastifyReply['raw'], rules: RawRules): void {
   // After an exception, NestJS takes a response that counts as sent for a broken one, and ends or destroys it.
   const { destroy } = raw
   raw.destroy = (error) => (rules.isHeld() && !error ? raw : destroy.call(raw, error))
+}
+
+/** For a route without a transaction. `replace` gets the handler's answer, and returns what is sent. */
+export function beforeFirstSend(reply: FastifyReply, replace: (payload: unknown) => unknown): void {
+  const { send } = reply
+  let isFirst = true
+  reply.send = (given) => {
+    const payload = isFirst ? replace(given) : given
+    isFirst = false
+    if (payload !== given) discard(given)
+    return send.call(reply, payload)
+  }
 }
 
 /** Changes `reply.from` for one request, so that it also works if a proxy has a `handler` of its own. */

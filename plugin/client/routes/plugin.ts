@@ -6,6 +6,7 @@ import { invalidOption } from '../common/errors.ts'
 import { type AttachOptions, attachClient } from '../instance/attach.ts'
 import type { Environment } from '../instance/client.ts'
 import type { Transaction } from '../transactions/transaction.ts'
+import { checkForProxy } from './commit-if.ts'
 import type { Trust } from './incoming.ts'
 import { addTransactionalRoutes, optionsOf, type RouteTransaction } from './routes.ts'
 
@@ -28,12 +29,15 @@ declare module 'fastify' {
 
   interface SeataDecorator {
     /**
-     * Returns the options of @fastify/http-proxy with which its routes are transactional. The proxy then decides by the
-     * status and `commitIf`, so use this only for a backend that begins no transactions itself.
+     * Returns the options of @fastify/http-proxy with which its routes are transactional. The proxy then decides by
+     * `commitIf`, so use this only for a backend that begins no transactions itself.
      */
-    proxied<Proxy extends object>(proxy: Proxy, transaction?: RouteTransaction): Proxy
+    proxied<Proxy extends object>(proxy: Proxy, transaction: ProxyTransaction): Proxy
   }
 }
+
+/** A proxy must be told what a success is, because many backends report a failure with the status 200. */
+export type ProxyTransaction = RouteTransaction & { readonly commitIf: NonNullable<RouteTransaction['commitIf']> }
 
 export type SeataClientOptions = AttachOptions & {
   /** Whether a request may join the transaction that its headers name. Default: none may. */
@@ -45,9 +49,9 @@ export function addClient(app: FastifyInstance, options: SeataClientOptions, env
   if (trust !== undefined && typeof trust !== 'function') throw invalidOption('trust', 'a function')
   const client = attachClient(app, clientOptions, environment)
   extendSeata(app, {
-    proxied: (proxy: { config?: object }, transaction: RouteTransaction = {}) => ({
+    proxied: (proxy: { config?: object }, transaction: ProxyTransaction) => ({
       ...proxy,
-      config: { ...proxy.config, transaction: optionsOf(transaction) }
+      config: { ...proxy.config, transaction: checkForProxy(optionsOf(transaction ?? {})) }
     })
   })
   addTransactionalRoutes(app, { ...client, trust })

@@ -4,18 +4,14 @@ import { SeataError } from '../common/errors.ts'
 import type { ClientParts } from '../instance/client.ts'
 import { checkWithheld } from '../outgoing/call.ts'
 import { ROLLBACK_ONLY_HEADER, WITHHELD_HEADER, WRITERS_HEADER, xidHeaders, xidsIn } from '../outgoing/headers.ts'
-import { type CallerPlace, type Plan, planCall, READ_METHODS } from '../outgoing/plan.ts'
+import { type CallerPlace, type Plan, planCall } from '../outgoing/plan.ts'
 import { UPSTREAM } from '../transactions/call-log.ts'
-import { isTemporary } from './busy.ts'
 import { Forwarding, type ForwardingRoute } from './forwarding.ts'
 import { writersOf } from './incoming.ts'
 import { patchFrom } from './patched-reply.ts'
 import { type Base, baseOf, type From, type FromOptions, methodOf, passOn, reportError, rewrite } from './reply-from.ts'
 import { removeHeader, withStatus } from './response.ts'
 import { UpstreamBody } from './upstream-body.ts'
-
-/** The replies whose request was forwarded without the XID, and may have written something that no rollback undoes. */
-const escaped = new WeakSet<FastifyReply>()
 
 export function forwardInTransaction(route: ForwardingRoute, { transactions, outgoing }: ClientParts): void {
   const { reply, exchange, isProxy } = route
@@ -25,9 +21,15 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
     // The caller may have been told that all work is rolled back. Throwing would crash a handler that forwards in a
     // callback.
     if (exchange.isGivenUp) return
-    const place = placeOf(route)
+    const place = placeOf(route, transactions.place().isInPhaseOne)
     const needsXid = isProxy || !transaction.isLauncher
-    const call = { method: methodOf(reply, given), isListed: unlisted === undefined, canWait: false, needsXid }
+    const call = {
+      method: methodOf(reply, given),
+      isListed: unlisted === undefined,
+      canWait: false,
+      isForwarded: true,
+      needsXid
+    }
     // The app's own hook may add an XID, which shows only while the request is made.
     const planWith = (xids: readonly unknown[]) => outgoing.plan({ ...call, xids }, place)
     const { kind } = planCall(place, { ...call, xids: [] })
@@ -60,10 +62,10 @@ export function forwardInTransaction(route: ForwardingRoute, { transactions, out
  * A callback may forward from any context, so the route tells the place. A request after a failure or after the
  * decision, such as the fallback of an error handler, gets no XID. With the XID, its work would be rolled back.
  */
-function placeOf({ exchange, isProxy }: ForwardingRoute): CallerPlace {
+function placeOf({ exchange, isProxy }: ForwardingRoute, isInPhaseOne: boolean): CallerPlace {
   const { transaction, failure } = exchange
-  if (failure || (!isProxy && transaction.outcome)) return { kind: 'afterFailure', transaction }
-  return { kind: transaction.isEnded ? 'ended' : 'working', transaction }
+  if (failure || (!isProxy && transaction.outcome)) return { kind: 'afterFailure', transaction, isInPhaseOne }
+  return { kind: transaction.isEnded ? 'ended' : 'working', transaction, isInPhaseOne }
 }
 
 function sendWithoutXid(
@@ -78,13 +80,8 @@ function sendWithoutXid(
     ...given,
     rewriteRequestHeaders(request, headers) {
       const sent = given.rewriteRequestHeaders?.(request, headers) ?? headers
-      const xids = xidsIn(Object.entries(sent))
-      isWithheld = planWith(xids).kind === 'withhold'
-      if (xids.includes(exchange.transaction.xid)) return sent
+      isWithheld = planWith(xidsIn(Object.entries(sent))).kind === 'withhold'
       if (isWithheld) onWithheld()
-      if (!READ_METHODS.includes(methodOf(reply, given))) escaped.add(reply)
-      const cause = exchange.failure?.cause
-      if (cause instanceof Error) forbidRetryIfEscaped(reply, cause)
       return isWithheld ? { ...sent, [WITHHELD_HEADER]: 'true' } : sent
     },
     onResponse(_request, _reply, answer) {
@@ -104,17 +101,6 @@ function refuseFallback({ reply, exchange }: ForwardingRoute): void {
   // The reply may have the head of the first answer.
   removeHeader(reply.code(502), 'content-encoding')
   reply.send(withStatus(new SeataError('SEATA_CALL_FAILED', message, { xid, cause: exchange.failure?.cause }), 502))
-}
-
-/**
- * For an `onError` hook. Turns 503 into 500 if a write was forwarded without the XID, because 503 would promise that
- * all work is rolled back.
- */
-export function forbidRetryIfEscaped(reply: FastifyReply, error: Error & { code?: string; statusCode?: number }): void {
-  if (!escaped.has(reply) || error.statusCode !== 503) return
-  if (!['SEATA_ROLLED_BACK', 'FST_ERR_HANDLER_TIMEOUT'].includes(error.code!) && !isTemporary(error)) return
-  withStatus(error, 500)
-  removeHeader(reply.code(500), 'retry-after')
 }
 
 /** Leaves the transaction to the caller and the upstream, as a plain proxy does. */

@@ -2,8 +2,10 @@
 // where its time went, and why it has refused.
 import type { FastifyReply } from 'fastify'
 import {
+  BRANCHES_HEADER,
   HAS_WORKED_HEADER,
   NO_WORK_HEADER,
+  OUTSIDE_WRITE_HEADER,
   REASON_HEADER,
   REPORT_HEADERS,
   ROLLBACK_ONLY_HEADER,
@@ -46,10 +48,13 @@ export function setReport(
   if (transaction.hasBranches) reply.header(HAS_WORKED_HEADER, 'true')
   else reportNoWork(reply)
   if (transaction.forbidsCommit) reply.header(ROLLBACK_ONLY_HEADER, 'true')
+  if (transaction.hasOutsideWrite) reply.header(OUTSIDE_WRITE_HEADER, 'true')
   const writers = !transaction.isRollbackOnly && transaction.writers.forAnswer
   if (writers) reply.header(WRITERS_HEADER, writers)
   const ms = msSinceArrival(reply.request)
   if (ms === undefined) return
+  const branches = transaction.foreignBranches.forAnswer
+  if (branches) reply.header(BRANCHES_HEADER, branches)
   reply.header(WORK_HEADER, transaction.callLog.work(ms))
   const { statusCode } = reply
   if (statusCode < 400 && !refusal) return

@@ -14,30 +14,30 @@ import type { ManagedTransaction, TransactionOptions } from '../transactions/tra
 import { checkTransactionOptions, workingInAnyClient } from '../transactions/transaction-manager.ts'
 import { writerName } from '../transactions/writers.ts'
 import { inviteRetry, markIfBusy } from './busy.ts'
-import { type AnswerOptions, checkAnswerOptions } from './commit-if.ts'
+import { checkAnswerOptions, checkForProxy, type GivenAnswerOptions } from './commit-if.ts'
 import { checkCookiePlugin } from './cookie-check.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { checkMethods, exemptionOf, explainExemption, type MethodOptions, runsAlone } from './exemptions.ts'
 import { Idempotency, type IdempotencyOptions } from './idempotency.ts'
 import {
+  describeCaller,
   isWithheld,
-  msSinceArrival,
   refuseOffer,
   refuseOnPlainRoute,
   refuseWithheld,
   type Trust,
   takeOffer,
-  trustedXid,
-  writersOf
+  trustedXid
 } from './incoming.ts'
-import { forbidRetryIfEscaped, forwardInTransaction, passXid } from './proxy.ts'
+import { forwardInTransaction, passXid } from './proxy.ts'
+import { guardRead } from './reads.ts'
 import { hasReplyFrom } from './reply-from.ts'
 import { reportNoWork, reportNoWorkUntilJoin } from './report.ts'
 import { isCallerGone, removeHeader, withStatus } from './response.ts'
 
 /** The transaction options of a route. `name` defaults to the route's method and URL. */
 export type RouteTransaction = Omit<TransactionOptions, 'signal' | 'labels'> &
-  AnswerOptions &
+  GivenAnswerOptions &
   MethodOptions & {
     readonly idempotency?: IdempotencyOptions | undefined
     /** Labels of the transaction, or a function that derives them from the validated request. */
@@ -58,7 +58,7 @@ interface RouteConfig {
 }
 
 const HAS_HOOKS = Symbol('has the hooks of a transaction')
-const IS_GUARDED = Symbol('refuses a withheld XID after its own hooks')
+const IS_GUARDED = Symbol('asks trust after its own hooks')
 const OPTIONS = [
   'name',
   'timeout',
@@ -107,7 +107,7 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
   app.addHook('onRoute', function (route) {
     const asked = askedBy(route.config)
     if (route.config?.transaction === false || served.has(route)) return
-    if (asked === undefined) return services.trust && guardPlainRoute(this, route, services.trust)
+    if (asked === undefined) return guardPlainRoute(this, route, services.trust)
     served.add(route)
     checkCookiePlugin(this)
     addHooks(this, route, optionsOf(asked), services)
@@ -140,6 +140,12 @@ export function addTransactionalRoutes(app: FastifyInstance, services: RouteServ
     else if (place.transaction) next()
     else done(error)
   })
+  // A route that was declared too early has no hook of ours, so `trust` is asked before the route's own hooks.
+  app.addHook('preHandler', (request, reply, done) => {
+    const config: RouteConfig = request.routeOptions.config
+    if (isPlain(request) && !config[IS_GUARDED]) guardRead(reply, services.trust, done)
+    else done()
+  })
 }
 
 /** The route does not say whether it joins. */
@@ -147,13 +153,13 @@ function isPlain({ routeOptions, is404 }: FastifyRequest): boolean {
   return routeOptions.config.transaction === undefined && !is404
 }
 
-/** Whether a withheld XID matters depends on `trust`, which can only be asked after the app's own hooks. */
-function guardPlainRoute(scope: FastifyInstance, route: RouteOptions, trust: Trust): void {
-  if ([route.method].flat().every((method) => READ_METHODS.includes(method))) return
+/** What a caller's transaction means for the route depends on `trust`, which can only be asked after the app's hooks. */
+function guardPlainRoute(scope: FastifyInstance, route: RouteOptions, trust: Trust | undefined): void {
   route.config = Object.assign({}, route.config, { [IS_GUARDED]: true })
   scope.after(async () => {
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
-      if (isWithheld(request) && !READ_METHODS.includes(request.method)) refuseWithheld(reply, trust).then(next, next)
+      if (READ_METHODS.includes(request.method)) guardRead(reply, trust, next)
+      else if (isWithheld(request)) refuseWithheld(reply, trust).then(next, next)
       else next()
     })
   })
@@ -193,13 +199,9 @@ export function optionsOf(given: RouteTransaction | true): RouteTransaction {
   return given
 }
 
-function addHooks(
-  scope: FastifyInstance,
-  route: RouteOptions,
-  options: RouteTransaction,
-  services: RouteServices
-): void {
+function addHooks(scope: FastifyInstance, route: RouteOptions, asked: RouteTransaction, services: RouteServices): void {
   const { handler, url } = route
+  const options = { ...asked, commitIf: asked.commitIf === 'status' ? undefined : asked.commitIf }
   const { labels: given } = options
   const { transactions, outgoing, trust, actions, applicationId } = services
   const idempotency = options.idempotency && new Idempotency(options.idempotency, actions, applicationId)
@@ -219,6 +221,7 @@ function addHooks(
     const name = options.name ?? `${request.method} ${url}`.slice(0, MAX_NAME_LENGTH)
     const forwards = isProxy || ('from' in reply && hasReplyFrom(scope))
     let transaction: ManagedTransaction | undefined
+    let isUnjoinedRead = false
     // A proxy asks commitIf about the answer of its upstream.
     let answerOptions: ExchangeOptions = isProxy
       ? { bufferLimit: options.bufferLimit, isJudged: options.commitIf !== undefined }
@@ -232,6 +235,7 @@ function addHooks(
         const refusal = isWithheld(request) ? await refuseWithheld(reply, trust) : refuseOffer(reply)
         if (refusal) throw refusal
       }
+      isUnjoinedRead = !xid && exemption === 'supports'
       if (isProxy && xid && exemption === 'supports') passXid(reply, xid)
       const propagation = isProxy && exemption ? 'notSupported' : (exemption ?? options.propagation)
       const claim = !exemption && idempotency && (await idempotency.claimOf(request))
@@ -241,16 +245,13 @@ function addHooks(
       const labels = typeof given === 'function' ? () => given(request) : given
       const { timeout, independent } = options
       transaction = await transactions.open({ name, timeout, propagation, labels, independent }, xid, traceparent)
-      if (transaction?.isLauncher === false) {
-        transaction.writers.noteCaller(writersOf(request))
-        transaction.isCallerOurs = msSinceArrival(request) !== undefined
-      }
+      if (transaction?.isLauncher === false) describeCaller(request, transaction)
       if (claim) answerOptions = await idempotency.claim(reply, transaction!, claim, answerOptions)
     } catch (error) {
       if (hasCode(error, 'SEATA_KEY_IN_USE')) inviteRetry(reply)
       return done(error instanceof SeataError ? withStatus(error, STATUSES[error.code] ?? 503) : (error as Error))
     }
-    if (!transaction) return transactions.outside(done)
+    if (!transaction) return transactions.outside(() => (isUnjoinedRead ? guardRead(reply, trust, done) : done()))
     if (reply.sent || (isCallerGone(reply) && !answerOptions.outlivesCaller))
       return void transaction.rollback(withReason(new Error('the request ended early')))
     addToLogs(reply, transaction.xid)
@@ -268,8 +269,7 @@ function addHooks(
     route.preHandler = [route.preHandler ?? []].flat().concat((request, reply, next) => {
       inTraceOf(request, () => begin(request, reply, next)).catch(next)
     })
-    route.onError = [route.onError ?? []].flat().concat((request, reply, cause, next) => {
-      forbidRetryIfEscaped(reply, cause)
+    route.onError = [route.onError ?? []].flat().concat((request, _reply, cause, next) => {
       if (askedInVain.has(request) && exemptionOf(request, options, isProxy)) explainExemption(cause)
       const exchange = exchanges.get(request)
       if (exchange) exchange.handleError(cause, next)
@@ -285,7 +285,7 @@ function addHooks(
       if (exchange) exchange.send(payload, next)
       else next(null, idempotency ? idempotency.finishReplay(reply, payload) : payload)
     })
-    if (isProxy) return noticeReads(scope, route, options, services)
+    if (isProxy) return noticeReads(scope, route, checkForProxy(asked), services)
     if (scope.pluginName.startsWith('@fastify/http-proxy'))
       throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
   })

@@ -1,5 +1,4 @@
 // Keeps the status of a response from telling the caller a wrong outcome.
-import type { FastifyError } from 'fastify'
 import { hasCode } from '../common/errors.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { isPermanent, isTemporary } from './busy.ts'
@@ -22,6 +21,7 @@ export interface Facts {
 
 /** The status that may leave: the given one, or 500. */
 export function trueStatus(status: number, facts: Facts): number {
+  if (status === 503 && facts.transaction.hasOutsideWrite) return 500
   return (facts.transaction.isLauncher ? isTrueForLauncher : isTrueForParticipant)(status, facts) ? status : 500
 }
 
@@ -40,8 +40,12 @@ function isTrueForLauncher(status: number, facts: Facts): boolean {
 /** The handler itself has refused or thrown. After a commit, that means that the app has called `commit()`. */
 function isHandlersChoice({ own, failure, error, commitError }: Facts): boolean {
   if (own.isSuccess || error) return false
-  const cause = failure?.cause as FastifyError | undefined
-  return !cause || (cause !== commitError && cause.code !== 'FST_ERR_HANDLER_TIMEOUT')
+  const cause = failure?.cause
+  return !cause || (cause !== commitError && !isHandlerTimeout(cause))
+}
+
+export function isHandlerTimeout(error: unknown): boolean {
+  return (error as { code?: unknown } | undefined)?.code === 'FST_ERR_HANDLER_TIMEOUT'
 }
 
 /**

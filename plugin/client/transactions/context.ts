@@ -97,9 +97,14 @@ export class Context<Scope extends Entered<Scope>> implements Places {
   giveUpFailed(): void {
     const { entered, failure } = this.place().marks
     if (!failure) return
-    entered!.hasWorkAfterFailure = true
+    this.noteWorkAfterFailure()
     // The rollback comes only now, so that an error handler can still call `commit()`.
     void entered!.rollback(failure.cause)
+  }
+
+  noteWorkAfterFailure(): void {
+    const { entered, failure } = this.place().marks
+    if (failure) entered!.hasWorkAfterFailure = true
   }
 
   noteLateWork(): void {

@@ -4,7 +4,7 @@ import type { Logger } from '../../../tc-core/base/logger.ts'
 
 const REMEDIES =
   "If an in-memory queue has started it, it may be another request's job, and commit or roll back with the wrong request: " +
-  'wrap each job in transaction.run(job). Otherwise await the work, or mark it as background work with ' +
+  'give each job a handle from transaction.bind(db), or wrap it in transaction.run(job). Otherwise await the work, or mark it as background work with ' +
   "seata.transaction({ propagation: 'notSupported' }, work)"
 
 export class LateWork {

@@ -8,14 +8,15 @@ import type { Clock } from '../../../tc-core/base/runtime.ts'
 import { inline } from '../../../tc-core/base/texts.ts'
 import { MAX_REASON } from '../../../tc-core/wire/own-client.ts'
 import { Activity } from '../common/activity.ts'
-import { type Outcome, SeataError } from '../common/errors.ts'
-import { messageOf, reasonOf } from '../common/reasons.ts'
+import { invalidOption, type Outcome, SeataError } from '../common/errors.ts'
+import { messageOf, reasonOf, withReason } from '../common/reasons.ts'
 import type { Running } from '../common/running.ts'
 import { inSpan } from '../common/tracing.ts'
 import { Abortion } from './abortion.ts'
 import { CallLog } from './call-log.ts'
 import type { Context, Entered } from './context.ts'
 import { ForeignBranches } from './foreign-branches.ts'
+import { handleOf } from './handle.ts'
 import type { WarnOfLabel } from './labels.ts'
 import type { LateWork } from './late-work.ts'
 import type { Requests } from './requests.ts'
@@ -61,6 +62,8 @@ const NEXT_STATES = {
 } as const
 type State = keyof typeof NEXT_STATES
 
+const nothing = async () => {}
+
 /** The part of a transaction that runs in one piece of work. */
 export abstract class Scope implements Entered<Scope> {
   readonly xid: string
@@ -75,6 +78,7 @@ export abstract class Scope implements Entered<Scope> {
   hasBranches = false
   isVetoed = false
   hasWorkAfterFailure = false
+  hasOutsideWrite = false
   hasKey = false
   isCallerOurs = false
   readonly secondAttempts: Scope[] = []
@@ -208,6 +212,13 @@ export abstract class Scope implements Entered<Scope> {
     this.markFailed(cause)
   }
 
+  refuse(cause?: unknown): void {
+    const { handler } = this.outermost
+    if (!handler) return this.setRollbackOnly(cause)
+    const reason = typeof cause === 'string' ? cause : 'the route has refused'
+    handler.refuse(cause instanceof Error ? cause : withReason(new Error(reason, { cause })))
+  }
+
   markFailed(cause: unknown): void {
     if (!this.isLauncher || !this.isEnded) this.#doom ??= { cause }
   }
@@ -248,7 +259,8 @@ export abstract class Scope implements Entered<Scope> {
       findForeignBranch: (xid, list) => {
         const endWait = this.callLog.awaitCoordinator()
         return this.shared.requests.findForeignBranch(xid, list).finally(() => endWait(false))
-      }
+      },
+      pause: (ms) => new Promise((resolve) => this.shared.clock.timer(ms, resolve))
     }))
   }
 
@@ -275,6 +287,10 @@ export abstract class Scope implements Entered<Scope> {
     return branches.get(key)
   }
 
+  checkBeforeCommit(key: object, prepare: () => Promise<void>): void {
+    this.openBranch(key, () => ({ prepare, abort: nothing, settle: nothing }))
+  }
+
   assertOpen(): void {
     if (this.isEnded) throw this.refuseLateWork()
   }
@@ -299,6 +315,12 @@ export abstract class Scope implements Entered<Scope> {
       checkWork(work)
       return await work(this)
     })
+  }
+
+  bind<T extends object>(target: T): T {
+    if (Object(target) !== target)
+      throw invalidOption('the target of bind', 'a pool, an ORM or a function such as fetch')
+    return handleOf(target, (callback) => this.enter(callback))
   }
 
   hold(): () => void {

@@ -6,6 +6,7 @@ import { checkKeys, checkPositive } from '../common/options.ts'
 import { reasonOf } from '../common/reasons.ts'
 import { Running } from '../common/running.ts'
 import { activeSpan, checkSdk, endSpan, inSpan, startSpan, traceparentOf } from '../common/tracing.ts'
+import { currentBan, withWriteBan } from '../common/write-ban.ts'
 import { checkXid } from '../common/xid.ts'
 import type { Servers } from '../connection/servers.ts'
 import { Context } from './context.ts'
@@ -44,6 +45,11 @@ const managers = new Set<TransactionManager>()
 export function workingInAnyClient(): Scope | undefined {
   return Array.from(managers, (one) => one.place()).find(({ kind }) => kind === 'working')?.transaction
 }
+
+/** The errors of transactions with `hasOutsideWrite`, for a route that has no transaction of its own. */
+const afterOutsideWrite = new WeakSet<object>()
+
+export const followsOutsideWrite = (error: object): boolean => afterOutsideWrite.has(error)
 
 export class TransactionManager extends Context<Scope> implements Transactions {
   readonly requests: Requests
@@ -142,7 +148,10 @@ export class TransactionManager extends Context<Scope> implements Transactions {
     const outer = place.transaction
     const scope = await this.#open(options, outer)
     if (scope?.isLauncher) failed?.secondAttempts.push(scope)
-    const run = () => (scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined)))
+    const run = () =>
+      underCallersBan(scope, options, () =>
+        scope ? runToEnd(scope, work) : this.outside(async () => await work(undefined))
+      )
     return await (outer && !scope?.isNested ? this.within({ suspended: [...place.suspended, outer] }, run) : run())
   }
 
@@ -249,6 +258,21 @@ export class TransactionManager extends Context<Scope> implements Transactions {
 }
 
 /**
+ * Applies a ban with `isForCaller` to a call of `transaction()`. A transaction that begins only because none was found
+ * would commit alone, so it may leave no work. The propagations that ignore an outer transaction also ignore the ban.
+ */
+function underCallersBan<T>(scope: Scope | undefined, { propagation }: TransactionOptions, run: () => T): T {
+  const ban = currentBan()
+  if (!ban?.isForCaller) return run()
+  if (IGNORE_OUTER.includes(propagation)) return withWriteBan(undefined, run)
+  if (scope?.isLauncher && !scope.isEnded)
+    scope.checkBeforeCommit(ban, async () => {
+      if (scope.hasBranches || scope.writers.hasOwnWrite) throw ban.refuse()
+    })
+  return run()
+}
+
+/**
  * Rejects as soon as the signal is aborted, because load control may delay a begin for long. The transaction follows
  * the signal too, so it is rolled back if it begins later.
  */
@@ -271,7 +295,11 @@ function abortedEarly({ reason }: AbortSignal): SeataError {
  * its timeout, the caller does not wait for the work, which may hang.
  */
 function runToEnd<T>(scope: Scope, work: Work<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
+  return new Promise((resolve, onError) => {
+    const reject = (error: unknown) => {
+      if (scope.hasOutsideWrite && error instanceof Object) afterOutsideWrite.add(error)
+      onError(error)
+    }
     const fail = () => void scope.complete().catch(reject)
     if (scope.isEnded) return fail()
     const stopListening = scope.onAbort(fail)

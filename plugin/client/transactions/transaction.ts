@@ -43,6 +43,11 @@ export interface Transaction {
    */
   setRollbackOnly(cause?: unknown): void
   /**
+   * Tells a route that its work has failed, although its answer may be a success. The work is rolled back, and the
+   * caller still gets that answer. It is for frameworks that catch errors. Outside routes, it is `setRollbackOnly`.
+   */
+  refuse(cause?: unknown): void
+  /**
    * Adds labels, which reach the coordinator with the decision. It only works in the process that began the
    * transaction. The values are those of {@link Labels}, but an object whose type is an interface is accepted too.
    */
@@ -54,6 +59,11 @@ export interface Transaction {
    * rolls back. Use it for each job of an in-memory queue: `queue.push(() => transaction.run(job))`.
    */
   run<T>(work: Work<T>): Promise<T>
+  /**
+   * Returns a handle of a wrapped pool, an ORM or `fetch`. Its calls run in this transaction, whichever code makes them,
+   * so a job of an in-memory queue can take it along.
+   */
+  bind<T extends object>(target: T): T
 }
 
 export type Work<T, Given = Transaction> = (transaction: Given) => T | PromiseLike<T>
@@ -77,12 +87,16 @@ export interface Handler {
   readonly isRunning: boolean
   /** It has returned a promise. Any other handler counts as ended with its response, but its callbacks may go on. */
   readonly isAsync: boolean
+  /** The request has timed out or was rolled back, and the calling code no longer answers it. */
+  readonly isReplaced: boolean
   /** The response has not left completely. */
   readonly isSending: boolean
   /**
    * What the handler waits for, and what to change if that takes too long. The text goes into the error of a timeout.
    */
   readonly delay: string | undefined
+  /** See `Transaction.refuse`. */
+  refuse(cause: Error): void
   /** Resolves when `isRunning` has ended. */
   whenEnded(): Promise<void>
 }
@@ -101,6 +115,11 @@ export interface ManagedTransaction extends Transaction {
   readonly isMarked: boolean
   /** After `enterAfterFailure`, an operation has run outside, and may have committed. */
   hasWorkAfterFailure: boolean
+  /**
+   * A call of the work, or of a service that it has called, may have written something that no rollback undoes. So
+   * nobody may be invited to repeat the work. Only the outermost transaction has this flag.
+   */
+  hasOutsideWrite: boolean
   /** The transactions that have begun after `enterAfterFailure`. */
   readonly secondAttempts: readonly ManagedTransaction[]
   /** The request has an idempotency key, which a second attempt would not store. */
@@ -174,6 +193,11 @@ export interface ManagedTransaction extends Transaction {
    * gets the outermost transaction.
    */
   openBranch<T extends OpenBranch>(key: object, create: (owner: ManagedTransaction) => T): T
+  /**
+   * Adds a check that runs when the work has succeeded, and prevents the commit if it rejects.
+   * @param key checks with the same key run only once
+   */
+  checkBeforeCommit(key: object, check: () => Promise<void>): void
   /**
    * Ends the nested transactions in which the calling code runs. That code is about to wait for the decision, which
    * would otherwise wait for them.
@@ -280,6 +304,8 @@ export interface Places {
    * rollback.
    */
   giveUpFailed(): void
+  /** Only sets `hasWorkAfterFailure`, for work that needs nothing that the failed transaction holds. */
+  noteWorkAfterFailure(): void
   /** Warns that code does something after the end of its transaction that would have been a part of it. */
   noteLateWork(): void
   outside<T>(callback: () => T): T

@@ -6,10 +6,11 @@
 // Hence the pool does its own work outside of all transactions.
 import { EventEmitter } from 'node:events'
 import { unsupportedVersion } from '../common/errors.ts'
+import { currentBan, withWriteBan } from '../common/write-ban.ts'
 import type { Dialect } from '../databases/database.ts'
 import { isOwnUse } from '../databases/plain-pool.ts'
 import { inCallerContext, withMembers } from '../databases/wrap.ts'
-import { banOn, currentBan, mayWrite, withWriteBan } from '../databases/write-ban.ts'
+import { banOn, mayWrite } from '../databases/write-ban.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import { noteFailure } from './loan.ts'
 import { unsupported } from './mode.ts'

@@ -10,9 +10,10 @@
 // From then on, nothing that the borrower does reaches the connection or the pool.
 import { setImmediate } from 'node:timers/promises'
 import { hasCode, SeataError } from '../common/errors.ts'
+import type { WriteBan } from '../common/write-ban.ts'
 import type { Dialect } from '../databases/database.ts'
 import { readSql } from '../databases/sql/sql.ts'
-import { banOn, type WriteBan } from '../databases/write-ban.ts'
+import { banOn } from '../databases/write-ban.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Interceptor, type Mode, resultOf, type Send } from './mode.ts'
 

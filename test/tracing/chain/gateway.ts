@@ -14,7 +14,10 @@ if (process.argv[3] === 'plain') {
   await app.register(proxy, { upstream, prefix: '/plain' })
 } else {
   await app.register(seataClient, { servers: [server], applicationId: 'front', propagateTo: [upstream] })
-  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/proxied' }, { methods: ['POST'] }))
+  await app.register(
+    proxy,
+    app.seata.proxied({ upstream, prefix: '/proxied' }, { commitIf: 'status', methods: ['POST'] })
+  )
   await app.register(async (scope) => {
     await scope.register(replyFrom, { base: upstream })
     scope.post('/from', { config: { transaction: true } }, (_request, reply) => reply.from('/'))

@@ -159,7 +159,10 @@ test('routes and proxies derive labels from the request, and log the XID', async
   const upstream = await backend.listen({ host: '127.0.0.1', port: 0 })
   await shop.register(
     proxy,
-    shop.seata.proxied({ upstream, prefix: '/api' }, { labels: ({ headers }) => ({ order: headers.order }) })
+    shop.seata.proxied(
+      { upstream, prefix: '/api' },
+      { commitIf: 'status', labels: ({ headers }) => ({ order: headers.order }) }
+    )
   )
   const labels = ({ params }: FastifyRequest<{ Params: { id: string } }>) => ({ order: params.id })
   shop.post('/orders/:id', { config: { transaction: { labels } } }, async ({ log }) => log.info('placing'))

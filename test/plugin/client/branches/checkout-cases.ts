@@ -245,7 +245,7 @@ databaseTest('through the proxy, a retry after an unknown outcome reaches the up
   const { origin, requests } = await startCallee(t, async (request, response) =>
     response.writeHead(201).end(await text(request))
   )
-  await app.register(proxy, seata.proxied({ upstream: origin }, { idempotency }))
+  await app.register(proxy, seata.proxied({ upstream: origin }, { commitIf: 'status', idempotency }))
   t.is((await post('one', { a: 1 })).json().code, 'SEATA_OUTCOME_UNKNOWN')
   reopen()
   await eventually(async () => (await post('one', { a: 1 })).statusCode !== 409, 'phase two')
@@ -385,7 +385,10 @@ databaseTest(
     app.post('/text', { config: { transaction: { idempotency } } }, () => pay().then(() => 'paid'))
     app.post('/empty', { config: { transaction: { idempotency } } }, pay)
     const upstream = await startCallee(t, (_, response) => pay().then(() => response.end('paid')))
-    await app.register(proxy, seata.proxied({ upstream: upstream.origin, prefix: '/proxy' }, { idempotency }))
+    await app.register(
+      proxy,
+      seata.proxied({ upstream: upstream.origin, prefix: '/proxy' }, { commitIf: 'status', idempotency })
+    )
     const origin = await app.listen({ host: '127.0.0.1', port: 0 })
     for (const path of ['/text', '/empty', '/proxy']) {
       ;[caller, runs] = [new AbortController(), 0]

@@ -56,7 +56,10 @@ export async function startTransactional(
     ...(setup.hasCommitIf && { commitIf: ({ body }) => body.length === 0 || JSON.parse(body.toString()).code === 0 })
   }
   if (usesHttpProxy(setup))
-    await app.register(proxy, app.seata.proxied(proxyOptionsOf(t, app, setup, ledger), transaction))
+    await app.register(
+      proxy,
+      app.seata.proxied(proxyOptionsOf(t, app, setup, ledger), { commitIf: 'status', ...transaction })
+    )
   else {
     const hasBase = setup.way === 'from' || setup.transport === 'http2'
     await app.register(from, { ...(hasBase && { base: origin }), ...transportOf(t, app, setup) })

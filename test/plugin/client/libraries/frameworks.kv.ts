@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
-import type { InjectOptions } from 'fastify'
+import type { FastifyReply, InjectOptions } from 'fastify'
 import { blocksOf, ROOT, read } from '../../../docs/markdown.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { turns } from '../../../support/eventually.ts'
@@ -74,10 +74,20 @@ longTest('tRPC, with a batch', async (t) => {
 
 const loadNest = () => loader('@nestjs/common', '@nestjs/core', '@nestjs/platform-fastify', 'reflect-metadata', 'rxjs')
 
-/** Gives the service one route of NestJS. @param hasFilter errors are answered with 200, as in the recipe */
-async function startNest({ app }: Service, hasFilter: boolean, handler: () => unknown): Promise<void> {
+const FILTERS = {
+  'answers 200': (reply: FastifyReply) => void reply.code(200).send({ errors: [] }),
+  redirects: (reply: FastifyReply) => void reply.code(302).redirect('/sorry')
+}
+
+/** Gives the service one route of NestJS, with the decorator of the recipe. */
+async function startNest(
+  { app }: Service,
+  handler: () => unknown,
+  filter?: (reply: FastifyReply) => void,
+  outer?: object
+): Promise<void> {
   const require = await loadNest()
-  const { Controller, Module, Post } = require('@nestjs/common')
+  const { Controller, Module, Post, applyDecorators, UseInterceptors } = require('@nestjs/common')
   const { FastifyAdapter, RouteConfig } = require('@nestjs/platform-fastify')
   class Orders {
     place() {
@@ -85,8 +95,9 @@ async function startNest({ app }: Service, hasFilter: boolean, handler: () => un
     }
   }
   class Shop {}
-  const config = hasFilter ? await follow(NEST, {}, 'config') : { transaction: { timeout: HOUR_MS } }
-  for (const decorate of [Post(), RouteConfig(config)])
+  const imported = { applyDecorators, UseInterceptors, RouteConfig, tap: require('rxjs').tap }
+  const Transactional = await follow(NEST!.replace(/^import .*/gm, ''), imported, 'Transactional')
+  for (const decorate of [Post(), Transactional({ timeout: HOUR_MS })])
     decorate(Orders.prototype, 'place', Object.getOwnPropertyDescriptor(Orders.prototype, 'place'))
   Controller()(Orders)
   Module({ controllers: [Orders] })(Shop)
@@ -94,38 +105,54 @@ async function startNest({ app }: Service, hasFilter: boolean, handler: () => un
     logger: false,
     abortOnError: false
   })
-  if (hasFilter)
-    nest.useGlobalFilters({
-      catch: (_: Error, host: any) => void host.switchToHttp().getResponse().code(200).send({ errors: [] })
-    })
+  if (filter) nest.useGlobalFilters({ catch: (_: Error, host: any) => filter(host.switchToHttp().getResponse()) })
+  if (outer) nest.useGlobalInterceptors(outer)
   await nest.init()
 }
 
-for (const hasFilter of [true, false]) {
-  longTest(`NestJS ${hasFilter ? 'with a filter that answers 200' : 'passes on the 503 of a rollback'}`, async (t) => {
+for (const [name, status] of [
+  ['answers 200', 200],
+  ['redirects', 302]
+] as const)
+  longUnless(status === 302)(`NestJS rolls back behind a filter that ${name}, and keeps that answer`, async (t) => {
     const service = await createService(t, server())
-    const { app } = service
-    await startNest(service, hasFilter, () =>
-      hasFilter ? order(service) : order(service).catch(() => app.seata.current()!.setRollbackOnly())
-    )
-    for (const status of [201, hasFilter ? 200 : 503])
-      t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
+    await startNest(service, () => order(service), FILTERS[name])
+    for (const expected of [201, status]) t.is((await service.app.inject().post('/')).statusCode, expected)
     t.deepEqual(await fatesOf(service), BOTH)
   })
 
+longTest('NestJS rolls back if an outer interceptor gives the handler up', async (t) => {
+  const { from, mergeWith } = (await loadNest())('rxjs')
+  const service = await createService(t, server())
+  const timeout = Promise.withResolvers()
+  const handler = () => service.work().then(() => new Promise(() => timeout.reject(new Error('too slow'))))
+  const outer = { intercept: (_: unknown, next: any) => next.handle().pipe(mergeWith(from(timeout.promise))) }
+  await startNest(service, handler, FILTERS['answers 200'], outer)
+  t.deepEqual([(await service.app.inject().post('/')).statusCode, await service.fate()], [200, 'rolled back'])
+})
+
+longTest('NestJS passes on the 503 of a rollback', async (t) => {
+  const service = await createService(t, server())
+  const { app } = service
+  await startNest(service, () => order(service).catch(() => app.seata.current()!.setRollbackOnly()))
+  for (const status of [201, 503]) t.is((await app.inject({ method: 'POST', url: '/' })).statusCode, status)
+  t.deepEqual(await fatesOf(service), BOTH)
+})
+
+for (const hasFilter of [true, false])
   longTest(`NestJS: a caller cannot commit an exception with the ETag of its ${hasFilter ? 200 : 402}`, async (t) => {
     const { HttpException } = (await loadNest())('@nestjs/common')
     const service = await createService(t, server())
     await service.app.register((await loader('@fastify/etag'))('@fastify/etag'))
-    await startNest(service, hasFilter, () => service.work().then(() => Promise.reject(new HttpException('no', 402))))
+    const handler = () => service.work().then(() => Promise.reject(new HttpException('no', 402)))
+    await startNest(service, handler, hasFilter ? FILTERS['answers 200'] : undefined)
     const ends = await repeatWithEtag(service, { method: 'POST', url: '/' })
     t.deepEqual(ends, [hasFilter ? 200 : 402, 304, 'rolled back', 'rolled back'])
   })
-}
 
 longTest('NestJS passes on the 503 of a timeout, although its handler throws during the rollback', async (t) => {
   const service = await createService(t, server())
-  await startNest(service, false, async () => {
+  await startNest(service, async () => {
     const { signal } = service.app.seata.current()!
     service.expire()
     await turns(1)
@@ -185,7 +212,7 @@ for (const name of ['@fastify/secure-session', '@fastify/session'] as const) {
 test.serial('a proxy that is too old to pass the XID on stops the start', async (t) => {
   const proxy = (await loader('http-proxy-11-1'))('http-proxy-11-1')
   const { app } = await createService(t, server())
-  app.register(proxy, app.seata.proxied({ upstream: (await startCallee(t)).origin }))
+  app.register(proxy, app.seata.proxied({ upstream: (await startCallee(t)).origin }, { commitIf: 'status' }))
   await t.throwsAsync(async () => void (await app.ready()), { code: 'SEATA_OPTION_INVALID', message: /11\.2 or later/ })
 })
 

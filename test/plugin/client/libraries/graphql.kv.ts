@@ -62,7 +62,7 @@ for (const [name, serve] of Object.entries(SERVERS))
           const edge = await createService(t, server())
           const options = edge.app.seata.proxied(
             { upstream: origin, destroyAgent: true },
-            { methods: ['POST'], timeout: HOUR_MS }
+            { commitIf: 'status', methods: ['POST'], timeout: HOUR_MS }
           )
           await edge.app.register(proxy, options)
           origin = await edge.listen()

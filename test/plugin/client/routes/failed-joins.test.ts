@@ -172,7 +172,10 @@ test('work before a redirect counts, although the last answer has left none', as
 test("a proxy that only passes the XID on does not vouch for its upstream's work", async (t) => {
   const { origin: upstream } = await startCallee(t)
   const gateway = await createService(t, server(), TRUSTING)
-  await gateway.app.register(proxy, gateway.app.seata.proxied({ upstream, destroyAgent: true }, { methods: ['POST'] }))
+  await gateway.app.register(
+    proxy,
+    gateway.app.seata.proxied({ upstream, destroyAgent: true }, { commitIf: 'status', methods: ['POST'] })
+  )
   const back = await gateway.listen()
   const { app, listen } = await createService(t, server(), { ...TRUSTING, propagateTo: [back] })
   app.post('/', TRANSACTIONAL, (_, reply) => fetch(back).then(() => reply.code(422).send()))

@@ -17,18 +17,25 @@ test('only a proxy that makes reads transactions gets the notice, and only once'
   const { origin: upstream } = await startCallee(t)
   const { app, logged } = await createService(t, server())
   const notices = () => logged.filter(({ msg }) => msg.includes('the option methods')).length
-  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/a' }, { methods: ['GET'] }))
-  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/b', httpMethods: ['POST'] }))
-  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/c' }, { propagation: 'supports' }))
+  await app.register(proxy, app.seata.proxied({ upstream, prefix: '/a' }, { commitIf: 'status', methods: ['GET'] }))
+  await app.register(
+    proxy,
+    app.seata.proxied({ upstream, prefix: '/b', httpMethods: ['POST'] }, { commitIf: 'status' })
+  )
+  await app.register(
+    proxy,
+    app.seata.proxied({ upstream, prefix: '/c' }, { commitIf: 'status', propagation: 'supports' })
+  )
   t.is(notices(), 0)
-  for (const prefix of ['/d', '/e']) await app.register(proxy, app.seata.proxied({ upstream, prefix }))
+  for (const prefix of ['/d', '/e'])
+    await app.register(proxy, app.seata.proxied({ upstream, prefix }, { commitIf: 'status' }))
   t.is(notices(), 1)
 })
 
 test("another method keeps a trusted caller's XID, and a proxy does not buffer its answer", async (t) => {
   const { origin: upstream } = await startCallee(t, ({ headers }, response) => response.end(`${headers.tx_xid}`))
   const { app } = await createService(t, server(), { trust: ({ headers }) => headers.user === 'service' })
-  await app.register(proxy, app.seata.proxied({ upstream }, { methods: ['POST'], bufferLimit: 1 }))
+  await app.register(proxy, app.seata.proxied({ upstream }, { commitIf: 'status', methods: ['POST'], bufferLimit: 1 }))
   app.all('/own', { config: { transaction: { methods: ['POST'] } } }, async (request) => `${request.transaction?.xid}`)
   for (const url of ['/', '/own']) {
     const read = async (user: string) => (await app.inject({ url, headers: { tx_xid: XID, user } })).body
@@ -220,7 +227,7 @@ test("a proxy's hook may fall back for a read, but not for a write that the roll
   )
   const { app } = await createService(t, server())
   const replyOptions = { onResponse: (_: unknown, reply: any) => void reply.from('/spare') }
-  await app.register(proxy, app.seata.proxied({ upstream, replyOptions }))
+  await app.register(proxy, app.seata.proxied({ upstream, replyOptions }, { commitIf: 'status' }))
   t.is((await app.inject().post('/')).statusCode, 502)
   t.is((await app.inject().get('/')).statusCode, 200)
   t.deepEqual(

@@ -75,7 +75,10 @@ async function start(t: ExecutionContext, way: 'route' | 'stream' | 'proxy', opt
     })
     await app.register(
       proxy,
-      app.seata.proxied({ upstream: origin, destroyAgent: true }, { methods: ['POST'], ...transaction })
+      app.seata.proxied(
+        { upstream: origin, destroyAgent: true },
+        { commitIf: 'status', methods: ['POST'], ...transaction }
+      )
     )
   } else {
     app.post('/', { config: { transaction } }, async (_, reply) => {

@@ -101,7 +101,7 @@ test('the handler does not run for a caller that hung up before the begin', asyn
   await app.close()
 })
 
-test('a route without a transaction runs one hook unless it fails, and sees no XID', async (t) => {
+test('a route without a transaction runs two hooks unless it fails, and sees no XID', async (t) => {
   const { app } = await createService(t, server(), { trust: () => t.fail('trust was asked') })
   app.get('/', { config: { transaction: false } }, async (request) => [
     xidsIn(request.headers),
@@ -110,6 +110,7 @@ test('a route without a transaction runs one hook unless it fails, and sees no X
   t.deepEqual((await app.inject({ url: '/', headers: { TX_XID: XID, 'Seata-Xid': XID } })).json(), [[], null])
   t.deepEqual(app.printRoutes({ method: 'GET', includeHooks: true }).match(/\((on|pre)\w+\)/g), [
     '(onRequest)',
+    '(preHandler)',
     '(onError)'
   ])
 })
@@ -244,7 +245,8 @@ test('bad options stop the start', async (t) => {
     { bufferLimit: -1 }
   ]) {
     t.throws(() => app.get('/', { config: { transaction: transaction as RouteTransaction } }, describe), invalid)
-    t.throws(() => app.seata.proxied({}, transaction as RouteTransaction), invalid)
+    const forProxy = transaction instanceof Object ? { commitIf: 'status', ...transaction } : transaction
+    t.throws(() => app.seata.proxied({}, forProxy as never), invalid)
   }
 })
 

@@ -29,9 +29,16 @@ export async function startProxy(
     if (request.headers.tx_xid) await app.seata.join(request.headers.tx_xid as string, service.work)
     answer(request, response)
   })
-  await app.register(proxy, app.seata.proxied({ upstream: upstream.origin, prefix: '/shop', ...more }, options))
+  await app.register(
+    proxy,
+    app.seata.proxied({ upstream: upstream.origin, prefix: '/shop', ...more }, { commitIf: 'status', ...options })
+  )
   await app.register(proxy, { upstream: upstream.origin, prefix: '/plain' })
-  await app.register(proxy, { upstream: upstream.origin, prefix: '/config', config: { transaction: true } })
+  await app.register(proxy, {
+    upstream: upstream.origin,
+    prefix: '/config',
+    config: { transaction: { commitIf: 'status' } }
+  })
   const origin = await service.listen()
   // Not fetch, which refuses some headers.
   const send = (path: string, headers = {}) => httpRequest(origin + path, { headers, agent: false }).end()

@@ -77,7 +77,8 @@ test('a retry after a 4xx commits only if the refused attempt has left no branch
 for (const transport of [undefined, { http: { requestOptions: { timeout: HOUR_MS } } }])
   test(`a read over ${transport ? 'node:http' : 'undici'} survives a failure only without foreign branches`, async (t) => {
     const { expect } = await start(t, server(), transport)
-    await expect(['GET /: 500', 'GET /: lost', 'GET /: 503, 200', 'GET /optional: work 503'])
+    await expect(['GET /: 500', 'GET /: lost', 'GET /: 503, 200', 'GET /optional: 503'])
+    await expect(['GET /optional: work 503', 'GET /optional: work lost'], /may have done its work/)
     await expect(['GET /: work 500', 'GET /: work lost', 'GET /: work 503, work 200'], /notSupported/)
     await expect(['GET /late: 504'], /the coordinator answered TimeoutRollbacking.*late branch/)
     await expect(['DELETE /: 500'], /mayFail/)
@@ -239,7 +240,10 @@ test('a call is not blamed for an own branch that the question could not list', 
     [MAX_LISTED, 'found'],
     [MAX_LISTED + 1, 'unclear']
   ] as const) {
-    const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { findForeignBranch: async () => 'found' })
+    const branches = new ForeignBranches(
+      { xid: 'x', isLauncher: true },
+      { pause: async () => {}, findForeignBranch: async () => 'found' }
+    )
     branches.calls = 1
     for (let id = 0n; id < count; id++) await branches.except(Promise.resolve(id))
     t.is(await branches.find(), expected)
@@ -249,7 +253,10 @@ test('a call is not blamed for an own branch that the question could not list', 
 })
 
 test('an own XA branch that registers in the background does not hide the work of a call', async (t) => {
-  const branches = new ForeignBranches({ xid: 'x', isLauncher: true }, { findForeignBranch: async () => 'found' })
+  const branches = new ForeignBranches(
+    { xid: 'x', isLauncher: true },
+    { pause: async () => {}, findForeignBranch: async () => 'found' }
+  )
   branches.calls = 1
   void branches.exceptInBackground(new Promise(() => {}))
   t.is(await branches.find(), 'found')

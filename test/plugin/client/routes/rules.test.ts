@@ -290,7 +290,10 @@ for (const [status, code, transaction, expected, answered] of [
     addNotModified(backend.app)
     route(backend, (_, reply) => reply.code(status).send({ code }))
     const { app } = await createService(t, server())
-    await app.register(proxy, app.seata.proxied({ upstream: await backend.listen() }, transaction))
+    await app.register(
+      proxy,
+      app.seata.proxied({ upstream: await backend.listen() }, { commitIf: 'status', ...transaction })
+    )
     const { statusCode, headers } = await app.inject(CONDITIONAL)
     t.deepEqual([statusCode, headers['seata-reason'], await backend.fate()], [answered, undefined, expected])
   })
@@ -325,7 +328,7 @@ test('an upstream reports no refusal that comes after its success has passed the
   const backend = await createService(t, server(), { trust: () => true })
   route(backend, (_, reply) => reply.send('placed').code(409).send('dropped'))
   const { app } = await createService(t, server())
-  await app.register(proxy, app.seata.proxied({ upstream: await backend.listen() }))
+  await app.register(proxy, app.seata.proxied({ upstream: await backend.listen() }, { commitIf: 'status' }))
   t.deepEqual([(await app.inject({ method: 'POST', url: '/' })).body, await backend.fate()], ['placed', 'committed'])
 })
 

@@ -39,7 +39,7 @@ test('a plain route is refused if its service is any of the writers', async (t) 
       })
     )
     const isStale = writers.includes('bills')
-    t.regex(answer, isStale ? /XA hides what that has written/ : /^old rows$/, writers.join())
+    t.regex(answer, isStale ? /XA hides .* let that call return the value/ : /^old rows$/, writers.join())
     t.is(outcome, isStale ? 'SEATA_ROLLED_BACK' : 'committed', writers.join())
   }
 })

@@ -30,7 +30,7 @@ test.serial('an order is one trace without any instrumentation of HTTP', async (
     return 'success'
   })
   const { app } = await createService(t, server())
-  await app.register(proxy, app.seata.proxied({ upstream: await service.listen() }))
+  await app.register(proxy, app.seata.proxied({ upstream: await service.listen() }, { commitIf: 'status' }))
   await app.inject({ url: '/', headers: { traceparent: `00-${TRACE_ID}-${'b'.repeat(16)}-01` } })
   t.is(await service.fate(), 'committed')
 

@@ -2,7 +2,8 @@
 import assert from 'node:assert'
 import { blocksOf } from '../../../docs/markdown.ts'
 import { PATIENCE_MS } from '../../../support/eventually.ts'
-import { requireIn } from '../at/orms/orms.ts'
+import { firstOrAll } from '../../../support/runs.ts'
+import { manualTransaction, ORMS, requireIn } from '../at/orms/orms.ts'
 import { connect } from '../requests/pools.ts'
 import { createService, TRANSACTIONAL } from '../routes/service.ts'
 import { add, xaTest } from './harness.ts'
@@ -53,3 +54,38 @@ xaTest(
     )
   }
 )
+
+for (const name of firstOrAll(Object.keys(ORMS)))
+  xaTest(
+    `${name}: jobs with a handle stay in their request, although the queue starts them in another`,
+    async (t, { pool, port, dialect, entries }) => {
+      const { app } = await createService(t, `127.0.0.1:${port}`)
+      const plain = pool(30)
+      const orm = await ORMS[name]!(app.seata.xa(plain.pool ?? plain, { lockTimeout: PATIENCE_MS }), dialect, app.seata)
+      let strays = 0
+      const queue = fastq.promise(async ({ bound, id, xid }: any) => {
+        if (app.seata.current()?.xid !== xid) strays++
+        // Sequelize's queries are those of its model. For the others, only the ORM's own object is bound.
+        const { insert } = name === 'Sequelize' ? bound : orm
+        await insert(bound.db, id)
+        await bound.transaction(async (one: unknown) => insert(one, id + 1))
+        await manualTransaction(bound, async (one) => insert(one, id + 2))
+      }, 1)
+      app.post('/:id', TRANSACTIONAL, async ({ params, transaction }: any, reply) => {
+        await queue.push({ bound: transaction.bind(orm), id: Number(params.id), xid: transaction.xid })
+        return reply.code(params.id % 30 ? 200 : 402).send()
+      })
+      const ids = Array.from({ length: 12 }, (_, index) => 10 * index)
+      const answers = await Promise.all(ids.map((id) => app.inject().post(`/${id}`)))
+      t.deepEqual(
+        answers.map(({ statusCode, body }) => body || statusCode),
+        ids.map((id) => (id % 30 ? 200 : 402))
+      )
+      t.deepEqual(
+        await entries(),
+        ids.flatMap((id) => (id % 30 ? [id, id + 1, id + 2] : []))
+      )
+      t.true(strays > 0)
+    },
+    name === 'Prisma' ? 'postgres' : undefined
+  )

@@ -214,7 +214,10 @@ export async function startShop(t: TestContext, server: string, cases: readonly 
     const preHandler = scope.circuitBreaker?.()
     if (way === 'proxied') {
       const options = { upstream, prefix: '/order', rewritePrefix: `/${seed}`, preHandler, destroyAgent: true }
-      return scope.register(proxy, client ? app.seata.proxied(options, transaction) : options)
+      return scope.register(
+        proxy,
+        client ? app.seata.proxied(options, { commitIf: 'status', ...transaction }) : options
+      )
     }
     if (way === 'from') await scope.register(from, { base: upstream, destroyAgent: true })
 
