@@ -85,8 +85,8 @@ export function msSinceArrival(request: FastifyRequest): number | undefined {
 /** Tells a joined transaction what the request says about its caller. */
 export function describeCaller(request: FastifyRequest, transaction: ManagedTransaction): void {
   const offer = offers.get(request)
-  transaction.writers.noteCaller(offer?.writers)
   transaction.isCallerOurs = offer?.arrival !== undefined
+  transaction.writers.noteCaller(offer?.writers, transaction.isCallerOurs)
   if (offer?.readsBranches) transaction.foreignBranches.isReadByCaller = true
 }
 

@@ -265,7 +265,7 @@ export abstract class Scope implements Entered<Scope> {
   }
 
   get writers(): Writers {
-    return (this.#writers ??= new Writers(this.shared.writerName))
+    return (this.#writers ??= new Writers(this.shared.writerName, this.isLauncher))
   }
 
   get outermost(): Scope {

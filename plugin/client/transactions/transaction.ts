@@ -124,7 +124,7 @@ export interface ManagedTransaction extends Transaction {
   readonly secondAttempts: readonly ManagedTransaction[]
   /** The request has an idempotency key, which a second attempt would not store. */
   hasKey: boolean
-  /** The request comes from our client, which passes on the names of writers and obeys the headers of the answer. */
+  /** The request comes from our client, which obeys the headers of the answer. */
   isCallerOurs: boolean
   readonly log: Logger
   /** See `noteBranch`. */

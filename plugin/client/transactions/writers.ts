@@ -7,6 +7,8 @@ import { hash } from 'node:crypto'
 
 const NAME = /[\w-]+/g
 const NAME_LENGTH = 11
+/** Among the names: an earlier caller has passed on none, so others may have written too. */
+const UNKNOWN = 'and-unknown'
 /** Further names are left out, so that the header stays below 2.4 KB. */
 export const MAX_WRITERS = 200
 
@@ -22,11 +24,17 @@ export class Writers {
   hasOwnWrite = false
   readonly #own: string
   /** Those that the caller has named, and those that the called services have. */
-  #earlier: readonly string[] = []
+  #earlier: readonly string[]
   #called: readonly string[] = []
 
-  constructor(own: string) {
+  constructor(own: string, isLauncher: boolean) {
     this.#own = own
+    this.#earlier = isLauncher ? [] : [UNKNOWN]
+  }
+
+  /** A caller on the way here has not our client, so only the database knows who has written. */
+  get mayLackNames(): boolean {
+    return this.#earlier.includes(UNKNOWN)
   }
 
   /** Another request to this service has written. */
@@ -34,8 +42,8 @@ export class Writers {
     return this.#earlier.includes(this.#own) || this.#called.includes(this.#own)
   }
 
-  noteCaller(header: unknown): void {
-    this.#earlier = namesIn(header)
+  noteCaller(header: unknown, isCallerOurs: boolean): void {
+    this.#earlier = namesIn(isCallerOurs ? header : `${UNKNOWN},${header ?? ''}`)
   }
 
   noteAnswer(header: unknown): void {

@@ -40,18 +40,18 @@ export class SecondCalls {
 /** Asks the database about the other processes of the service, on behalf of one branch. */
 export class Witness {
   readonly call: Call
-  /** A branch that our own client has called spends no statement on this. */
+  /** A branch all of whose callers have our client spends no statement on this. */
   readonly #maySpend: boolean
   readonly #hasWriter: (call: Call, own: BranchKey | undefined) => Promise<boolean>
   #askedAs: 'reader' | 'writer' | undefined
   #hasRival = false
 
   constructor(
-    { xid, isLauncher, isCallerOurs, writers }: ManagedTransaction,
+    { xid, writers }: ManagedTransaction,
     service: string,
     hasWriter: (call: Call, own: BranchKey | undefined) => Promise<boolean>
   ) {
-    this.#maySpend = !isLauncher && !isCallerOurs
+    this.#maySpend = writers.mayLackNames
     this.call = { xid, service, mustAsk: this.#maySpend && !writers.isIndependent }
     this.#hasWriter = hasWriter
   }

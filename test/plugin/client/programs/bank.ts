@@ -154,7 +154,7 @@ export async function openBank(t: TestContext, mode: Mode) {
 }
 
 function* faultsOf(
-  { program, payments, spent, succeeded, unanswered, givenUp, later, views, deposits, versions }: Run,
+  { program, payments, spent, succeeded, givenUp, later, views, deposits, versions }: Run,
   end: End,
   rows: { balance: number; held: number; views: number; version: number }[]
 ) {
@@ -176,8 +176,7 @@ function* faultsOf(
   if (rows.some(({ held }) => held !== 0)) yield 'money stays reserved'
   for (const write of program.writes) {
     const first = write.entries[0]!.account
-    const isDropped = unanswered.has(first) && moved[first] === 0
-    const expected = Number(end === 'committed' && succeeded.has(write) && !isDropped && !givenUp.has(first))
+    const expected = Number(end === 'committed' && succeeded.has(write) && !givenUp.has(first))
     for (const { account, amount } of write.entries)
       if (moved[account] !== expected * amount)
         yield `${write.kind} happened ${moved[account]! / amount} times, not ${expected}`

@@ -80,7 +80,7 @@ export function generate(seed: number): Program {
     ]
   })
 
-  /** Only what is all or nothing may be caught or left alone. A call is, unless its answer is lost. */
+  /** Only what is all or nothing may be caught or left alone. So is a call. */
   const whole = (depth: number): Node =>
     next() < 0.5 ? atomic(0.4) : { type: 'nested', body: next() < 0.5 ? transfer(0.3) : node(depth) }
 
@@ -105,7 +105,7 @@ export function generate(seed: number): Program {
       redirected,
       () => ({ type: 'call', body: redirected(), trouble: 'refuses' }),
       () => ({ type: 'mayFail', body: { type: 'call', body: next() < 0.5 ? transfer(0.5) : whole(depth - 1) } }),
-      () => ({ type: 'mayFail', body: { type: 'call', body: atomic(0.5), trouble: maybe(0.5, 'lost') } })
+      () => ({ type: 'mayFail', body: { type: 'call', body: whole(depth - 1), trouble: maybe(0.6, 'lost') } })
     ])()
   }
 

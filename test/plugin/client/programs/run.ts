@@ -6,9 +6,7 @@ export class Run {
   xid = ''
   /** The writes whose callers got no error. */
   readonly succeeded = new Set<Write>()
-  /** By first account: the writes of XA whose call lost its answer. They count only if they were prepared before. */
-  readonly unanswered = new Set<number>()
-  /** By first account: the writes of calls that have failed or refused. */
+  /** By first account: the writes of calls that have failed, refused or lost their answer. */
   readonly givenUp = new Set<number>()
   /** The accounts from which a plain writer has taken 10. */
   readonly spent: number[] = []

@@ -211,7 +211,7 @@ export async function createService({ run, plain, callees, redirecting, mode, ad
   app.put('/', joining, async ({ headers, socket }, reply) => {
     const text = String(headers.node)
     const { body, trouble } = JSON.parse(text)
-    if (mode === 'xa' && trouble === 'lost' && body.kind === 'at') run().unanswered.add(body.entries[0].account)
+    if (trouble === 'lost') giveUp(body)
     await execute(body)
       .finally(() => trouble === 'lost' && socket.destroy())
       .catch((error) => {

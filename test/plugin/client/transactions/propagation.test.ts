@@ -69,7 +69,7 @@ test('the timeout of the outer transaction reaches joined work', async (t) => {
 
 test('a participant decides nothing, and does not claim a rollback', async (t) => {
   const { api, server } = await scripted(t)
-  t.deepEqual(await api.join(XID, api.headers), { TX_XID: XID, 'Seata-Xid': XID })
+  t.deepEqual(await api.join(XID, api.headers), { TX_XID: XID, 'Seata-Xid': XID, 'seata-writers': 'and-unknown' })
   t.deepEqual(api.headers(), {})
   await t.throwsAsync(
     api.join(XID, (transaction) => transaction.commit()),

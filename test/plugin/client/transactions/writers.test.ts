@@ -5,8 +5,8 @@ import { MAX_WRITERS, Writers, writerName } from '../../../../plugin/client/tran
 const [own, caller, callee] = ['订单 orders', 'shop', 'stock'].map(writerName) as [string, string, string]
 
 test("a call names all writers, and an answer all but the caller's", (t) => {
-  const writers = new Writers(own)
-  writers.noteCaller(caller)
+  const writers = new Writers(own, false)
+  writers.noteCaller(caller, true)
   writers.noteAnswer(`${callee}, ${callee}`)
   t.deepEqual([writers.forCall, writers.forAnswer], [`${callee},${caller}`, callee])
   writers.hasOwnWrite = true
@@ -16,17 +16,29 @@ test("a call names all writers, and an answer all but the caller's", (t) => {
 
 test('a service finds its name in a request and in an answer', (t) => {
   for (const note of ['noteCaller', 'noteAnswer'] as const) {
-    const writers = new Writers(own)
-    writers[note](`${caller},${own}`)
+    const writers = new Writers(own, false)
+    writers[note](`${caller},${own}`, true)
     t.true(writers.includesThisService)
   }
 })
 
 test('limit: a header keeps its size, and has nothing but names', (t) => {
-  const writers = new Writers(own)
-  writers.noteCaller(`\r\nx: <a>, ${'a'.repeat(5_000)}`)
+  const writers = new Writers(own, false)
+  writers.noteCaller(`\r\nx: <a>, ${'a'.repeat(5_000)}`, true)
   t.is(writers.forCall, '')
   for (let i = 0; i < 2 * MAX_WRITERS; i++) writers.noteAnswer(writerName(String(i)))
   writers.hasOwnWrite = true
   t.deepEqual([writers.forCall.split(',').length, writers.forCall.startsWith(own)], [MAX_WRITERS, true])
+})
+
+test('every later hop learns that a caller has passed on no names, but no earlier one', (t) => {
+  const calledBy = (header: unknown, isCallerOurs: boolean) => {
+    const writers = new Writers(own, false)
+    writers.noteCaller(header, isCallerOurs)
+    return writers
+  }
+  const twoHopsFrom = (first: Writers) => calledBy(calledBy(first.forCall, true).forCall, true)
+  t.false(twoHopsFrom(new Writers(caller, true)).mayLackNames)
+  for (const first of [calledBy(undefined, false), calledBy(callee, false), new Writers(caller, false)])
+    t.deepEqual([first.mayLackNames, twoHopsFrom(first).mayLackNames, first.forAnswer], [true, true, ''])
 })

@@ -26,8 +26,8 @@ xaTest('the cost of an order over three services', async (t, { service, dialect 
     services[0]!.api.transaction({}, async ({ xid }) => {
       await services[0]!.local(write)
       for (const { api, local } of services.slice(1))
-        await api.join(xid, (joined) => {
-          Object.assign(joined, { isCallerOurs })
+        await api.join(xid, (joined: any) => {
+          joined.writers.noteCaller(undefined, isCallerOurs)
           return local(write)
         })
     })
