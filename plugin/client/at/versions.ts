@@ -23,14 +23,18 @@ export interface Raise {
   readonly rows: ReadonlyMap<string, { readonly old: string; readonly next: string }>
 }
 
+const groupKeys = ({ uniques, foreignKeys }: Constraints) =>
+  Map.groupBy([...uniques, ...foreignKeys.map(({ child }) => child)], ({ table }) => table)
+const keysByTable = new WeakMap<Constraints, ReturnType<typeof groupKeys>>()
+
 /** The columns that the settings name as counters. A column in a key or a foreign key is data, whatever its name. */
-function countersOf(table: Table, settings: VersionSettings, { uniques, foreignKeys }: Constraints): Table['columns'] {
+function countersOf(table: Table, settings: VersionSettings, constraints: Constraints): Table['columns'] {
   const { versionColumns, sharedColumns } = settings
   const named = table.columns.filter(
     ({ name }) => versionColumns.includes(name) || versionColumns.includes(`${table.lockName}.${name}`)
   )
   if (named.length === 0) return named
-  const keys = [...uniques, ...foreignKeys.map(({ child }) => child)].filter((one) => one.table === table.lockName)
+  const keys = keysByTable.getOrInsertComputed(constraints, groupKeys).get(table.lockName) ?? []
   const others = [...table.key, ...keys.flatMap(({ columns }) => columns), ...sharedColumns]
   return named.filter(({ name, isGenerated }) => !others.includes(name) && !isGenerated)
 }
@@ -70,16 +74,21 @@ export function markVersions(
   settings: VersionSettings
 ): Change[] {
   const isNew = (table: Table): boolean => !installation.tables.some(({ name }) => name === table.name)
-  return changes.map((change) => {
-    if (stepOf(change, AMBIGUOUS) !== 1n) return change
-    const table = tables.find(({ name }) => name === change.table)!
+  function isVersionData(tableName: string): boolean {
+    const table = tables.find(({ name }) => name === tableName)!
     if (!countersOf(table, settings, installation.constraints).some(({ name }) => name === AMBIGUOUS)) {
       checkNamedTables([...installation.tables, ...tables.filter(isNew)], settings)
-      return { ...change, assignsVersion: true }
+      return true
     }
     if (!settings.hasStatedVersions) throw unstated([table], installation, settings)
-    return change
-  })
+    return false
+  }
+  const byTable = new Map<string, boolean>()
+  return changes.map((change) =>
+    stepOf(change, AMBIGUOUS) === 1n && byTable.getOrInsertComputed(change.table, isVersionData)
+      ? { ...change, assignsVersion: true }
+      : change
+  )
 }
 
 /** The option replaces its default, so the error's lists keep the other counters that the database has. */

@@ -8,8 +8,8 @@ import { digestOf, REFUSED, WHILE_CASCADING } from './objects.ts'
 /** The longest text of SIGNAL. */
 const MAX_MESSAGE = 128
 
-export function cascadesOf({ foreignKeys }: Catalog, table: MysqlTable): ForeignKey[] {
-  const keys = foreignKeys.filter(({ parent, onDelete }) => parent.table === table.name && onDelete)
+export function cascadesOf({ keysTo }: Catalog, table: MysqlTable): ForeignKey[] {
+  const keys = (keysTo.get(table.name) ?? []).filter(({ onDelete }) => onDelete)
   return keys.sort((a, b) => (a.name + a.child.table < b.name + b.child.table ? -1 : 1))
 }
 

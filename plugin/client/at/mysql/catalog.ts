@@ -64,6 +64,8 @@ export interface Catalog {
   /** The tables, by the signatures of their triggers. */
   readonly signed: ReadonlyMap<string, MysqlTable>
   readonly foreignKeys: readonly ForeignKey[]
+  /** The same, by their parent tables. */
+  readonly keysTo: ReadonlyMap<string, readonly ForeignKey[]>
   /** The names of the triggers of 0.3.0 on MySQL, which can mistake a plain write for a recorded one: see `asText`. */
   readonly unsafeTriggers: ReadonlySet<string>
   /** The `pathOf` of each table and view in all databases. */
@@ -145,6 +147,7 @@ export function catalogOf(results: readonly Rows[], indexes: Rows, reachable: Ro
     tables: new Map(tables.map((table) => [table.name, table])),
     signed: new Map(tables.flatMap((table) => table.triggers.map((name) => [OWN_TRIGGER.exec(name)![1]!, table]))),
     foreignKeys,
+    keysTo: Map.groupBy(foreignKeys, ({ parent }) => parent.table),
     unsafeTriggers: new Set(isMariaDb ? [] : unsafeAmong(triggers!)),
     paths: new Set(all.map(([schema, name]) => pathOf(schema!, name!))),
     refused: new Map<string, Pick<Table, 'name' | 'problem'>>([...elsewhere, ...unfit]),

@@ -15,15 +15,15 @@ export async function deniedTables(pool: Queryable, catalog: Catalog): Promise<M
   const scopes = (await query(pool, 'SHOW GRANTS')).map(([grant]) => FULL_GRANT.exec(grant!)?.[1])
   const denied = new Map<string, string>()
   if (scopes.includes('*') || scopes.includes(quoted(catalog.database))) return denied
+  const keysFrom = Map.groupBy(catalog.foreignKeys, ({ child }) => child.table)
   for (const { name, key, problem } of catalog.tables.values()) {
     if (problem) continue
-    const related = catalog.foreignKeys
-      .map(({ child, parent }) => [child.table, parent.table])
-      .filter((tables) => tables.includes(name))
+    const keys = [...(keysFrom.get(name) ?? []), ...(catalog.keysTo.get(name) ?? [])]
+    const related = keys.flatMap(({ child, parent }) => [child.table, parent.table])
     const trials = [
       `REPLACE INTO ${name} () VALUES ()`,
       `UPDATE ${name} SET ${quoted(key[0]!)} = ${quoted(key[0]!)} WHERE FALSE`,
-      ...Array.from(new Set(related.flat()), (table) => `SELECT * FROM ${table} WHERE FALSE`)
+      ...Array.from(new Set(related), (table) => `SELECT * FROM ${table} WHERE FALSE`)
     ]
     for (const sql of trials) {
       await query(pool, `EXPLAIN ${sql}`).catch((error) => {

@@ -65,7 +65,7 @@ export function checkChanges(catalog: Catalog, changes: readonly Change[]): void
     const table = catalog.tables.get(name)!
     const problem = own.some(({ after }) => !after) && problemOfDeletes(catalog, table)
     if (problem) throw cannotUndo(name, problem)
-    const keys = catalog.foreignKeys.filter(({ parent, onUpdate }) => parent.table === name && onUpdate)
+    const keys = (catalog.keysTo.get(name) ?? []).filter(({ onUpdate }) => onUpdate)
     for (const { before, after } of own) {
       if (!before) continue
       const isLost = ({ name }: { name: string }) => before[name] !== after?.[name]

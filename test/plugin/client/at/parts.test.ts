@@ -3,6 +3,7 @@ import test from 'ava'
 import { netOf } from '../../../../plugin/client/at/common/changes.ts'
 import { lockKeysOf } from '../../../../plugin/client/at/common/lock-keys.ts'
 import { readAtOptions } from '../../../../plugin/client/at/definitions.ts'
+import { checkVersionColumns, markVersions } from '../../../../plugin/client/at/versions.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
 import { readLockKey } from '../../../../tc-core/core/model/lock-key.ts'
 
@@ -52,4 +53,23 @@ test('bad options are refused', (t) => {
   t.throws(() => readAtOptions({ maxRows: 0 }), { message: 'maxRows must be a whole number from 1 to 1000000' })
   t.throws(() => readAtOptions({ maxrows: 1 } as never), { message: /maxrows is unknown/ })
   t.throws(() => readAtOptions({ sharedWithJava: 'yes' as never }), { message: /true or false/ })
+})
+
+test('the keys of a schema are read once, however many tables and changed rows have a version', (t) => {
+  const columns = [{ name: 'version', isNumber: true }]
+  const tables = Array.from({ length: 100 }, (_, i) => ({ name: `t${i}`, lockName: `t${i}`, key: ['id'], columns }))
+  let reads = 0
+  const uniques = tables.map(({ name }) => ({
+    columns: ['version'],
+    get table() {
+      reads++
+      return name
+    }
+  }))
+  const installation: any = { tables, constraints: { uniques, foreignKeys: [] } }
+  const changes = tables.map(() => ({ table: 't1', before: { version: '1' }, after: { version: '2' } }))
+  const settings = readAtOptions({})
+  checkVersionColumns(installation, settings)
+  const marked = markVersions({ changes, tables } as never, installation, settings)
+  t.deepEqual([marked.filter(({ assignsVersion }) => assignsVersion).length, reads], [100, 100])
 })
