@@ -6,6 +6,7 @@ import type { Pair } from 'dot-properties'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { invalid } from '../../system/invalid.ts'
 import { parseHocon } from './hocon.ts'
+import type { Variables } from './hocon-fields.ts'
 import { checkDecoded, checkSpaces, decoded, withLineFeeds } from './text.ts'
 import { parseYamlDocuments } from './yaml-document.ts'
 
@@ -16,7 +17,7 @@ export type Entry = readonly [key: string, value: unknown]
 const require = createRequire(import.meta.url)
 
 type Document = readonly Entry[]
-type Parser = (text: string) => readonly Document[]
+type Parser = (text: string, variables: Variables) => readonly Document[]
 
 const PARSERS: Readonly<Record<string, Parser>> = {
   '.yml': parseYaml,
@@ -24,17 +25,18 @@ const PARSERS: Readonly<Record<string, Parser>> = {
   '.json': parseYaml,
   '.properties': parseProperties,
   '.txt': parseProperties,
-  '.conf': (text) => [parseHocon(text)]
+  '.conf': (text, variables) => [parseHocon(text, variables)]
 }
 
 /**
  * Returns the documents of the file: one, unless Spring's separators divide it. Every value is the text in the file,
  * because its meaning depends on the option. Throws SEATA_OPTION_INVALID.
+ * @param variables for the substitutions of HOCON
  * @param extension decides the format
  */
-export function readConfigFile(path: string, extension: string = extname(path)): readonly Document[] {
+export function readConfigFile(path: string, variables: Variables, extension = extname(path)): readonly Document[] {
   try {
-    return parse(decoded(readFileSync(path)), extension, parseUnnamed)
+    return parse(decoded(readFileSync(path)), extension, parseUnnamed, variables)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (path.includes('://')) throw invalid(`${withoutLogin(path)} is a URL, but --config needs the path of a file`)
@@ -45,13 +47,15 @@ export function readConfigFile(path: string, extension: string = extname(path)):
 }
 
 /** Returns the documents of a text in Nacos, which has properties unless its data ID names another format. */
-export function parseNacosText(text: string, dataId: string): readonly Document[] {
-  return parse(text, extname(dataId), parseProperties)
+export function parseNacosText(text: string, dataId: string, variables: Variables): readonly Document[] {
+  return parse(text, extname(dataId), parseProperties, variables)
 }
 
-function parse(text: string, extension: string, byDefault: Parser): readonly Document[] {
-  return (PARSERS[extension.toLowerCase()] ?? byDefault)(withLineFeeds(text))
+function parse(text: string, extension: string, byDefault: Parser, variables: Variables): readonly Document[] {
+  return (PARSERS[extension.toLowerCase()] ?? byDefault)(withLineFeeds(text), variables)
 }
+
+export const isHocon = (path: string, extension = extname(path)): boolean => extension.toLowerCase() === '.conf'
 
 /** A file without a known extension is YAML, which its author may not expect. */
 function parseUnnamed(text: string): Document[] {

@@ -1,26 +1,26 @@
-// Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists and
-// comments. No package for it is both maintained and free of things that a server should not load, such as an HTTP
-// client.
+// Reads the part of HOCON that file.conf and registry.conf use: nested blocks, `key = value`, quotes, lists, null,
+// substitutions and comments. Its other syntax is refused. No package for it is both maintained and free of things that
+// a server should not load, such as an HTTP client.
 import { isSecretKey, looksLikeSecret } from '../options/secret-keys.ts'
+import { type Field, type Pair, type Parts, pairsOf, type Substitution, type Variables } from './hocon-fields.ts'
 import { checkDecoded, lineOf } from './text.ts'
 
-/** A key with its blocks, as in `store.db.url`, and its value. Placeholders are left for placeholders.ts. */
-type Pair = [key: string, value: string | string[]]
-
 const BLANK = /(?:\s|,|#.*|\/\/.*)+/y
-const KEY = /(?:"[^"\n]*"|[^\s"=:{}[\],#])+/y
-const SEPARATOR = /[^\S\n]*(?:\+?=|:)?(?:\s*(?=[{[])|[^\S\n]*)/y
-const QUOTED = /"""([\s\S]*?)"""|"((?:[^"\\\n]|\\.)*)"/y
-/** A placeholder may contain braces. Two slashes within a word belong to a URL. */
-const PLAIN = /(?:\$\{[^}\n]*\}|(?<!\s)\/\/|(?!\/\/)[^\n"#,{}[\]])+/y
+const KEY = /(?:"[^"\n]*"|(?!\+=)[^\s"=:{}[\],#])+/y
+const SEPARATOR = /[^\S\n]*(?:\+?=|:)?(?:\s*(?=[{["])|[^\S\n]*)/y
+const QUOTED = /"""([\s\S]*?)"""(?!")|"((?:[^"\\\n]|\\.)*)"/y
+const SUBSTITUTION = /\$\{(\??)([^}\n]*)\}/y
+/** Two slashes within a word are left to `#checkPlain`. */
+const PLAIN = /(?:(?<!\s)\/\/|(?!\/\/|\$\{)[^\n"#,{}[\]])+/y
+const QUOTES = 'put a value with special characters in quotes'
 
 /**
  * Parses HOCON into keys and values.
  * @throws {Error} with the line number. The message does not quote a key without a value, which may be the rest of a
  * password with a comma or a brace.
  */
-export function parseHocon(text: string): Pair[] {
-  return new Reader(text).pairs()
+export function parseHocon(text: string, variables: Variables): Pair[] {
+  return pairsOf(new Reader(text).fields(), variables)
 }
 
 class Reader {
@@ -31,17 +31,17 @@ class Reader {
     this.#text = text
   }
 
-  pairs(): Pair[] {
-    const pairs: Pair[] = []
+  fields(): Field[] {
+    const fields: Field[] = []
     this.#take(BLANK)
     const braces = this.#skip('{')
-    this.#block('', braces, pairs)
+    this.#block('', braces, fields)
     this.#take(BLANK)
     if (this.#at < this.#text.length) this.#fail('there is a } without a {')
-    return pairs
+    return fields
   }
 
-  #block(prefix: string, closes: boolean, pairs: Pair[]): void {
+  #block(prefix: string, closes: boolean, fields: Field[]): void {
     const start = this.#at
     for (;;) {
       this.#take(BLANK)
@@ -54,13 +54,22 @@ class Reader {
       const name = prefix + key.replaceAll('"', '')
       const separator = this.#take(SEPARATOR)!
       if (isSecretKey(name)) this.#checkSecret()
-      if (this.#skip('{')) this.#block(`${name}.`, true, pairs)
-      else if (!/[=:]/.test(separator))
-        this.#fail(
-          `${key === 'include' ? key : 'a key'} has no value: write KEY = …, and put a value with special characters in quotes`
-        )
-      else pairs.push([name, this.#skip('[') ? this.#list() : this.#value()])
+      if (separator.includes('+')) this.#fail('+= is not supported: write the whole value after =')
+      if (this.#skip('{')) {
+        fields.push({ key: name, written: 'block' })
+        this.#block(`${name}.`, true, fields)
+      } else if (!/[=:]/.test(separator))
+        this.#fail(`${key === 'include' ? key : 'a key'} has no value: write KEY = …, and ${QUOTES}`)
+      else fields.push({ key: name, written: this.#written() })
     }
+  }
+
+  #written(): Field['written'] {
+    if (this.#skip('[')) return { items: this.#list() }
+    const start = this.#at
+    const parts = this.#value()
+    if (parts.length === 0) this.#fail('a value is missing: write "" for an empty one')
+    return this.#text.slice(start, this.#at).trim() === 'null' ? 'null' : { parts }
   }
 
   /**
@@ -78,9 +87,9 @@ class Reader {
     if (isCut || isLost) this.#fail('a secret with special characters needs double quotes')
   }
 
-  #list(): string[] {
+  #list(): Parts[] {
     const start = this.#at
-    const items: string[] = []
+    const items: Parts[] = []
     for (;;) {
       this.#take(BLANK)
       if (this.#skip(']')) return items
@@ -90,19 +99,47 @@ class Reader {
     }
   }
 
-  /** Quoted and plain parts in a row are one text. */
-  #value(): string {
-    let value = this.#plain()
-    for (let quoted = this.#match(QUOTED); quoted; quoted = this.#match(QUOTED))
-      value += (quoted[1] ?? unescaped(quoted[2]!)) + this.#plain()
+  /** Quoted texts, substitutions and plain texts in a row are one value. */
+  #value(): Parts {
+    const start = this.#at
+    const parts: (string | Substitution)[] = []
+    for (;;) {
+      const plain = this.#take(PLAIN) ?? ''
+      this.#checkPlain(plain, this.#text.slice(start, this.#at))
+      const next = this.#quoted() ?? this.#substitution()
+      // Spaces count only between two parts.
+      const text = next === undefined ? plain.trimEnd() : plain
+      if (text !== '') parts.push(text)
+      if (next === undefined) break
+      parts.push(next)
+    }
     if (this.#text[this.#at] === '"') this.#fail('a quoted text has no end')
-    return value
+    return parts
   }
 
-  /** Reads an unquoted part. Trailing spaces are kept only if a quoted part follows. */
-  #plain(): string {
-    const text = this.#take(PLAIN) ?? ''
-    return this.#text[this.#at] === '"' ? text : text.trimEnd()
+  /**
+   * HOCON forbids `:` and `=` without quotes. A URL is clear all the same, but a comment or a second key is not.
+   * @param written the value so far
+   */
+  #checkPlain(plain: string, written: string): void {
+    if (plain.includes('//') && !written.includes(':'))
+      this.#fail(`// begins a comment: put a space before it, or ${QUOTES}`)
+    if (/^=|\s\S*=/.test(plain)) this.#fail(`there is a second =: give each key its own line, and ${QUOTES}`)
+  }
+
+  #quoted(): string | undefined {
+    const quoted = this.#match(QUOTED)
+    return quoted ? (quoted[1] ?? unescaped(quoted[2]!)) : undefined
+  }
+
+  #substitution(): Substitution | undefined {
+    const at = this.#at
+    const [, mark, written] = this.#match(SUBSTITUTION) ?? []
+    if (written === undefined) return undefined
+    const name = written.trim().replaceAll('"', '')
+    if (!/^[^\s:${?]+$/.test(name))
+      this.#fail(`a substitution has only a name: for a default, write KEY = DEFAULT, and below it KEY = \${?NAME}`)
+    return { name, isOptional: mark === '?', fail: (reason) => this.#fail(reason, at) }
   }
 
   #skip(character: string): boolean {

@@ -24,7 +24,7 @@ export function earlierFolder(
   try {
     // The list grows while it is read: the files of profiles follow their file, and a file.conf comes last.
     for (const file of files) {
-      const { entries, profiles } = activeIn(parsed.get(file) ?? readConfigFile(file), env)
+      const { entries, profiles } = activeIn(parsed.get(file) ?? readConfigFile(file, settings.outsideFiles), env)
       if (!isSeatas(entries)) continue
       settings = settings.with([{ entries, file, origin: 'named', rank: 0 }])
       files.splice(files.indexOf(file) + 1, 0, ...profiles.map((profile) => variantOf(file, profile)).filter(isNew))

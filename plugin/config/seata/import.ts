@@ -1,6 +1,7 @@
 // Turns settings of Seata's server into our options, and reports each setting that does not become one.
 import { distance } from '../spelling.ts'
 import { checkChoices } from './choices.ts'
+import { exists, shownKey } from './mistyped.ts'
 import { PATTERNS, patternOf } from './patterns.ts'
 import type { Note, Reader, Row } from './row.ts'
 import { nameOf, type Setting, type Settings } from './settings.ts'
@@ -15,14 +16,14 @@ export interface Imported {
 /** Maps the settings to our options, with notes for the log. Throws SEATA_OPTION_INVALID. */
 export function importSettings(settings: Settings, reader: Reader): Imported {
   const wrongWords = checkChoices(settings, reader)
-  const byRow = Map.groupBy(settings.names, (name) => patternOf(name)?.row)
+  const byRow = Map.groupBy(settings.names, (name) => (exists(name) ? patternOf(name)!.row : undefined))
   const given = ROWS.flatMap((row) => (byRow.has(row) ? [[row, byRow.get(row)!] as const] : []))
   const values = given.flatMap(([row, names]) => valuesOf(row, names, settings, reader))
   const unknown = (byRow.get(undefined) ?? []).filter((name) => !settings.isRead(name))
   const notes = [
     ...wrongWords,
     ...given.flatMap(([row]) => warningsOf(row, settings, reader)),
-    ...unknownNotes(unknown.map((name) => settings.find(name)!.key)),
+    ...unknownNotes(unknown.map((name) => shownKey(settings.find(name)!.key))),
     ...withoutEffect(given, settings),
     ...values.flatMap(([option, { setting }]) => (reader.has(option) ? [overridden(setting, option)] : []))
   ]

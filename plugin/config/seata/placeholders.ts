@@ -1,4 +1,4 @@
-// Replaces placeholders as Spring does: `${NAME}`, `${NAME:default}`, nested ones, and HOCON's optional `${?NAME}`.
+// Replaces placeholders as Spring does: `${NAME}`, `${NAME:default}`, and nested ones.
 
 /** Finds the value of a name. The value may contain placeholders. */
 export type Lookup = (name: string) => string | undefined
@@ -13,16 +13,17 @@ export function resolvePlaceholders(text: string, lookup: Lookup, within: readon
   return text.slice(0, start) + replacementOf(text.slice(start + 2, end), lookup, within) + rest()
 }
 
+export const hasPlaceholder = (text: string): boolean => /\$\{.*\}/s.test(text)
+
 /** @param inner what is between the braces */
 function replacementOf(inner: string, lookup: Lookup, within: readonly string[]): string {
   const colon = colonOf(inner)
-  const written = resolvePlaceholders(colon < 0 ? inner : inner.slice(0, colon), lookup, within).trim()
-  const name = written.replace(/^\?/, '')
+  const name = resolvePlaceholders(colon < 0 ? inner : inner.slice(0, colon), lookup, within).trim()
   if (within.includes(name)) throw new Error(`\${${name}} refers to itself`)
   const found = lookup(name)
   if (found !== undefined) return resolvePlaceholders(found, lookup, [...within, name])
   if (colon >= 0) return resolvePlaceholders(inner.slice(colon + 1), lookup, within)
-  if (written !== name) return ''
+  if (name.startsWith('?')) throw new Error(`\${${name}} is syntax of HOCON: here, write \${${name.slice(1)}:default}`)
   throw new Error(`\${${name}} has no value: set the variable, or write \${${name}:default}`)
 }
 

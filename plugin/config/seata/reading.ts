@@ -3,9 +3,11 @@
 import { existsSync } from 'node:fs'
 import { dirname, extname, resolve } from 'node:path'
 import { invalid } from '../../system/invalid.ts'
-import { type Entry, readConfigFile } from '../files/config-file.ts'
+import { type Entry, isHocon, readConfigFile } from '../files/config-file.ts'
 import { byOptionKey, isSeatas, othersOf, ownOf } from './documents.ts'
 import { EXTENSIONS, isFolder, isForbidden, locationOf, readTree, variantOf, whyMissing } from './locations.ts'
+import { valuelessNotes } from './mistyped.ts'
+import { hasPlaceholder } from './placeholders.ts'
 import { choosesProfiles, conditionsOf, matches, platformOf } from './profiles.ts'
 import type { Note } from './row.ts'
 import { flatten, type Layer, nameOf, Settings } from './settings.ts'
@@ -156,7 +158,7 @@ export class Reading {
   #file(file: string, via: Provenance): Group[] {
     const { parsed } = this.#context
     this.#seen.add(resolve(file))
-    if (!parsed.has(file)) parsed.set(file, readConfigFile(file, via.hint))
+    if (!parsed.has(file)) parsed.set(file, readConfigFile(file, this.#context.variables.outsideFiles, via.hint))
     const documents = parsed.get(file)!.filter((document) => this.#isActive(document, file))
     if (documents.flat().length === 0) this.#warn(`${file} contains no settings`)
     const isOfSeata = via.isReferred === true || documents.some(isSeatas)
@@ -184,6 +186,8 @@ export class Reading {
     const mayBeOurs = ([key]: Entry) => !isImported || /^seata(\.|$)/i.test(key)
     const entries = isOfSeata ? document.flatMap((entry) => (mayBeOurs(entry) ? othersOf(entry) : [entry])) : []
     const own = byOptionKey(isOfSeata ? document.filter(mayBeOurs).flatMap(ownOf) : document, file)
+    if (isOfSeata && isHocon(file, via.hint)) refuseQuotedPlaceholders(document, file)
+    this.notes.push(...valuelessNotes(entries, file))
     const texts = new Map<string, string>()
     for (const [key, text] of flatten(entries).filter(([, text]) => text !== '')) {
       if (!/\[\d+\]$/.test(key) && (texts.get(nameOf(key)) ?? text) !== text)
@@ -217,4 +221,11 @@ export class Reading {
   #warn(text: string): void {
     this.notes.push({ level: 'warn', text })
   }
+}
+
+/** HOCON takes them as they are, and Spring would replace them. Either could choose a wrong folder or password. */
+function refuseQuotedPlaceholders(document: readonly Entry[], file: string): void {
+  const [key] = flatten(document).find(([, text]) => hasPlaceholder(text)) ?? []
+  if (key !== undefined)
+    throw invalid(`${key} in ${file}: HOCON replaces no \${NAME} within quotes, so write it as in "a"\${NAME}"b"`)
 }

@@ -37,6 +37,8 @@ export interface Reader {
 export interface Row {
   /** Seata's keys, without `seata.`. A star stands for anything: `client.*`. */
   readonly keys: readonly string[]
+  /** Whether a key with a star stands for this name, as `nameOf` spells it. Default: for every one. */
+  readonly has?: (name: string) => boolean
   /** The options that the keys set. If there are none, the keys have no effect. */
   readonly options?: readonly string[]
   /**

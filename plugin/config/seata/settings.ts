@@ -136,6 +136,11 @@ export class Settings {
     return [...this.#layers.flatMap(({ written }) => written ?? []), ...this.#used.variables]
   }
 
+  /** The variables that placeholders or substitutions have referred to. */
+  get referred(): string[] {
+    return [...this.#used.variables]
+  }
+
   /** Why `textOrWritten` and `resolvedOrWritten` have left placeholders as they are. */
   get unresolved(): string[] {
     return [...this.#used.unresolved]
@@ -242,21 +247,27 @@ export class Settings {
     )
   }
 
+  /** For the substitutions of HOCON, which knows only one spelling of a name. */
+  readonly outsideFiles = (name: string): string | undefined =>
+    Object.hasOwn(JAVA, name) ? JAVA[name]!() : this.#variable(name)
+
+  #variable(name: string): string | undefined {
+    const value = Object.hasOwn(this.env, name) ? this.env[name] : undefined
+    if (value === undefined || this.#isForeign(name)) return undefined
+    this.#used.variables.add(name)
+    return value
+  }
+
   /**
    * Finds a placeholder's value in the variables, the files or Java's properties. As in Seata's server, settings from
    * Nacos are not searched.
    */
   #valueOf(name: string): string | undefined {
-    for (const variable of [
-      name,
-      name.replaceAll('-', '').replace(/\W/g, '_').toUpperCase(),
-      name.replace(/\W/g, '_').toUpperCase()
-    ]) {
-      const value = this.env[variable]
-      if (value === undefined || this.#isForeign(variable)) continue
-      this.#used.variables.add(variable)
-      return value
-    }
+    const value =
+      this.#variable(name) ??
+      this.#variable(name.replaceAll('-', '').replace(/\W/g, '_').toUpperCase()) ??
+      this.#variable(name.replace(/\W/g, '_').toUpperCase())
+    if (value !== undefined) return value
     const setting = this.all(name).find(({ origin }) => origin !== 'nacos')
     // `server.port: ${seata.server.port:7091}` does not refer to itself.
     if (!setting || relaxed(setting.path) !== relaxed(name)) return JAVA[name]?.()

@@ -22,6 +22,8 @@ export interface Sources {
   /** The settings of Seata's server; null if no source has any. */
   readonly settings: Settings | null
   readonly files: readonly FileLayer[]
+  /** Without `settings`: the variables to which files have referred. */
+  readonly variables?: readonly string[]
   readonly home?: string | undefined
   /** Where version 0.2 had its store with the same files and variables. */
   readonly earlierFolder?: string
@@ -64,10 +66,16 @@ export function readSources(
     const chooseFiles = settings.only(({ entries }) => /^spring\.(profiles|config\.name)/.test(entries[0]![0]))
     const { layers, notes } = readFiles(named, chooseFiles, parsed, mounted)
     if (!areSeatas({ layers, notes }) && !(named.length === 0 && leadToServer(settings, parsed)))
-      return { settings: null, files: layers, notes: [...notes, ...ignoredNotes(variables)] }
+      return {
+        settings: null,
+        files: layers,
+        variables: settings.referred,
+        notes: [...notes, ...ignoredNotes(variables)]
+      }
   }
   const { layers, notes } = readFiles(named, settings, parsed, mounted)
-  if (!variables.areSeatas && !areSeatas({ layers, notes })) return { settings: null, files: layers, notes }
+  if (!variables.areSeatas && !areSeatas({ layers, notes }))
+    return { settings: null, files: layers, variables: settings.referred, notes }
   return {
     settings: settings.with(layers),
     files: layers,
@@ -120,7 +128,7 @@ export function optionsOf(
     const resolved = placeholders && isText ? placeholders.resolved(String(value), key, file) : value
     return [key, { value: resolved, from: `${key} in ${file}` }] as const
   })
-  if (!settings) return { values: new Map(own), variables: [], sharing: NO_SHARING, notes }
+  if (!settings) return { values: new Map(own), variables: sources.variables ?? [], sharing: NO_SHARING, notes }
   const { earlierFolder: earlier } = sources
   const isGiven = (option: string) => has(option) || written.has(option)
   const choosesStore = command === 'start' && !isGiven('kv')

@@ -5,6 +5,12 @@ import type { Reader, Row, Values, Warning } from './row.ts'
 import type { Settings } from './settings.ts'
 import { DATABASE_KEYS, type SharedStore, sharedStoreIn, TABLE_KEYS } from './shared-store.ts'
 
+const OF_POOLS = '(min|max)conn|querylimit|password'
+const OF_DB = 'url|user|datasource|dbtype|driverclassname|maxwait|\\w+table|(druid|hikari|dbcp)\\..+'
+const OF_REDIS = 'mode|type|database|maxtotal|username|(single\\.)?(host|port)|sentinel\\..+'
+/** Seata's keys for these stores. Any other one is a mistake, such as a `mode` that is indented too far. */
+const OF_SHARED_STORES = new RegExp(`^store\\.(db\\.(${OF_DB}|${OF_POOLS})|redis\\.(${OF_REDIS}|${OF_POOLS}))$`)
+
 const STORE = 'transactions are stored where the option `kv` says'
 export const MODES = ['store.mode', 'store.session.mode', 'store.lock.mode']
 const FOLDER = 'store.file.dir'
@@ -100,6 +106,7 @@ export const STORE_ROWS: readonly Row[] = [
       'store.file.sessionReloadReadSize',
       'store.file.flushDiskMode'
     ],
+    has: (name) => OF_SHARED_STORES.test(name),
     doc: STORE
   }
 ]

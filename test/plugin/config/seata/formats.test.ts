@@ -74,7 +74,11 @@ test('the extension decides the format, whatever the first line looks like', (t)
     'a.yml': 'a: "b"',
     'a.conf': '{a:b}'
   }))
-    t.deepEqual(parseNacosText(text, dataId), [[['a', 'b']]], dataId)
+    t.deepEqual(
+      parseNacosText(text, dataId, () => undefined),
+      [[['a', 'b']]],
+      dataId
+    )
 })
 
 const SECOND_LINES = {
@@ -270,15 +274,18 @@ k
 {
   l = """m "n" """, o = 'p'
 } }`
-  t.deepEqual(parseHocon(text), [
-    ['a.b', 'x # y'],
-    ['a.d.e', 'http://host:1/f'],
-    ['a.h', ['1', '2']],
-    ['a.b', '${?ONE}/t w/o'],
-    ['k.l', 'm "n" '],
-    ['k.o', "'p'"]
-  ])
-  const refuses = (wrong: string, message: RegExp) => t.throws(() => parseHocon(wrong), { message }, wrong)
+  t.deepEqual(
+    parseHocon(text, () => 'one'),
+    [
+      ['a.d.e', 'http://host:1/f'],
+      ['a.h', ['1', '2']],
+      ['a.b', 'one/t w/o'],
+      ['k.l', 'm "n" '],
+      ['k.o', "'p'"]
+    ]
+  )
+  const refuses = (wrong: string, message: RegExp) =>
+    t.throws(() => parseHocon(wrong, () => undefined), { message }, wrong)
   refuses('a = 1\nb = "x', /^line 2: a quoted text has no end$/)
   refuses('a = 1\n}', /^line 2: there is a } without a \{$/)
   refuses('a = [1,\n2', /^line 1: the list has no end/)

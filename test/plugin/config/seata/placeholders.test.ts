@@ -28,7 +28,6 @@ test('placeholders are replaced', (t) => {
     '${again}': '/data/b',
     '${NESTED}': '/e/n',
     '${user.home}/x': `${homedir()}/x`,
-    '/x${?NOTHING}': '/x',
     '/a${b': '/a${b',
     '/a$b': '/a$b'
   }

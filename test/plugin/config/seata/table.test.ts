@@ -104,7 +104,12 @@ slowTest('every key of the table is accepted, and has an effect or a line in the
   const silent =
     /^(SEATA_(CONFIG_NAME|ENV)|store\.(session\.|lock\.)?mode|registry\.type|config\.type|config\.file\.name|spring\.(main|config|profiles)|logging\.level|server\.(port|servicePort)|server\.applicationDataLimitCheck|.*multiRaftEnabled|.*g1\.serverAddr)/
   for (const { keys, options } of ROWS) {
-    for (const key of keys.map((one) => one.replace('groups.*', 'groups.g1').replaceAll('*', 'x'))) {
+    for (const key of keys.map((one) =>
+      one
+        .replace('groups.*', 'groups.g1')
+        .replace(/^(store\.\w+)\.\*/, '$1.minConn')
+        .replaceAll('*', 'x')
+    )) {
       const { infos, warnings, result } = readText(t, `seata.${key}=${valueFor(key)}`, {
         env: { SEATA_HOST: '::1' }
       })
