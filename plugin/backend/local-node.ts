@@ -4,6 +4,7 @@ import { storeFamilies } from '../../tc-core/cluster/stores/store-metrics.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { DeferredNode } from '../../tc-core/node/deferred-node.ts'
 import { fragmentSettingsOf } from '../../tc-core/node/settings.ts'
+import { LEFT_TO_OTHER } from '../../tc-core/node/vacancy.ts'
 import { NodeMetrics } from '../../tc-core/replica/common/metrics.ts'
 import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import type { BackendOptions, NodesBackend } from './backend-port.ts'
@@ -70,7 +71,7 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
     withdraw: () => {},
     stop: (ms) => node.stop(ms),
     troubles: () => node.troubles,
-    whyNoClients: () => (node.isDeposed ? DEPOSED : null),
+    whyNoClients: () => (node.isDeposed ? DEPOSED : node.waitsBesideOther ? LEFT_TO_OTHER : null),
     whyNotDurable: () => node.whyNotDurable,
     health: () => node.health
   }

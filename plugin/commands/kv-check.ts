@@ -1,4 +1,5 @@
 // Reports whether a store is safe for the log: each promise that it has to keep, and how fast it is.
+import { claimIn, ONLY_TOLD } from '../../tc-core/storage/durability.ts'
 import { KvCheck, type Opener, openerOf, type Rate } from '../../tc-core/storage/kv-check.ts'
 import { folderOf, isManagedEtcd, storeOf, urlsOf } from '../config/options/values.ts'
 import { servingUrl } from '../managed-etcd/folder-store.ts'
@@ -80,6 +81,8 @@ export async function kvCheck(
   for (const line of words.join('\n').split('\n')) out(line)
   if (!isClean) out('The keys of this check, {kv-check:…}, could not be deleted: delete them by hand.')
   for (const member of unknown) out(`Could not read the settings of the member ${member}`)
+  const told = await toldIn(url)
+  for (const claim of told) out(`TOLD    ${claim}`)
   for (const setting of unsafe) out(`UNSAFE  ${setting}`)
   const all = kept + failed + undecided
   if (missing.size > 0)
@@ -89,8 +92,19 @@ export async function kvCheck(
   else if (unsafe.length > 0) out('NOT SAFE: with these settings, the store can lose confirmed writes (store-unsafe).')
   else if (undecided > 0)
     out(`Could not check ${undecided} of ${all} promises, because the store failed or was too slow. Try again.`)
-  else out(`All ${kept} promises are kept.`)
+  else
+    out(
+      `All ${kept} promises are kept${told.length > 0 ? ', but the store is safe only if what its URL tells is true' : ''}.`
+    )
   return kept === all && unsafe.length === 0
+}
+
+/** What the URL promises, and no test can prove. */
+async function toldIn(url: string): Promise<string[]> {
+  return [
+    (await claimIn(url)) === 'yes' && ONLY_TOLD,
+    /[?&]reads=linearizable(&|$)/.test(url) && 'reads=linearizable says that no read is stale, not even in a failover'
+  ].filter((text) => text !== false)
 }
 
 function lanesOf(lanes: number): string {

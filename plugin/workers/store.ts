@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { Logger } from '../../tc-core/base/logger.ts'
 import { bootstrap } from '../../tc-core/cluster/metadata/bootstrap.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
+import { untilVacant } from '../../tc-core/node/vacancy.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import { openToServe } from '../../tc-core/storage/durability.ts'
 import { lockFolder } from '../../tc-core/storage/shared/folder-lock.ts'
@@ -60,6 +61,8 @@ export class WorkersStore {
         await storage.close()
         unlock()
       }
+      await untilVacant(storage, { cluster, logger, signal })
+      signal.throwIfAborted()
       const layout = {
         fragments: Math.max(fragments, Math.min(workers * FRAGMENTS_EACH, MAX_FRAGMENTS)),
         lockParts,

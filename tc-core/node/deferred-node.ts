@@ -8,8 +8,9 @@ import type { TableHomes } from '../homes/table-homes.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import type { GroupRecord } from '../link/group-state.ts'
 import { troublesOf } from '../replica/common/fragment-health.ts'
-import { kindOfError } from '../storage/common/port.ts'
+import { kindOfError, type Storage } from '../storage/common/port.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
+import { LEFT_TO_OTHER } from './vacancy.ts'
 
 const NONE: readonly number[] = []
 
@@ -19,6 +20,8 @@ export class DeferredNode implements Upstream {
   #node: SingleNode | null = null
   #opening: Promise<void> | null = null
   #failure: StoreFailure | null = null
+  /** The store, while this process waits for it and another one leads. */
+  #leftToOther: Storage | null = null
   readonly #stopping = new AbortController()
 
   /** These calls wait until the store is open. */
@@ -43,12 +46,18 @@ export class DeferredNode implements Upstream {
       const onRetry = (failure: StoreFailure) => {
         this.#failure = failure
       }
-      node = await SingleNode.open({ ...this.#options, signal, onRetry })
+      node = await SingleNode.open({
+        ...this.#options,
+        signal,
+        onRetry,
+        onOther: (storage) => (this.#leftToOther = storage)
+      })
     } catch (error) {
       if (signal.aborted) return
       this.#failure = { message: (error as Error).message, kind: kindOfError(error) ?? 'other' }
       throw error
     }
+    this.#leftToOther = null
     if (signal.aborted) return node.stop(0)
     node.downstream = this.downstream
     this.#node = node
@@ -56,7 +65,7 @@ export class DeferredNode implements Upstream {
   }
 
   get #trouble(): string {
-    return this.#failure?.message ?? 'the store is being opened'
+    return this.#failure?.message ?? (this.waitsBesideOther ? LEFT_TO_OTHER : 'the store is being opened')
   }
 
   async #opened(): Promise<SingleNode> {
@@ -90,7 +99,11 @@ export class DeferredNode implements Upstream {
   }
 
   get whyNotDurable(): string | null {
-    return this.#node?.whyNotDurable ?? null
+    return (this.#node ?? this.#leftToOther)?.whyNotDurable ?? null
+  }
+
+  get waitsBesideOther(): boolean {
+    return this.#leftToOther !== null
   }
 
   /** What is wrong, in words. */

@@ -20,6 +20,7 @@ import { type StoreWaitOptions, whenStoreAnswers } from './open-store.ts'
 import { type NodeOptions, ReplicaFactory } from './replica-factory.ts'
 import { Standalone } from './standalone.ts'
 import { StrayRequests } from './stray-requests.ts'
+import { untilVacant } from './vacancy.ts'
 
 export interface SingleNodeOptions extends NodeOptions {
   readonly fragments: number
@@ -49,6 +50,12 @@ export interface NodeHealth {
  */
 const UNCHECKED_SHARE = 0.001
 
+interface OpeningOptions {
+  readonly kv: string
+  /** The store has failed the check of durability, and is left to the process that leads it. */
+  readonly onOther?: (storage: Storage) => void
+}
+
 export class SingleNode implements Upstream {
   downstream: Downstream | null = null
   readonly #storage: Storage
@@ -75,10 +82,12 @@ export class SingleNode implements Upstream {
    * Opens the store, and waits for one that does not answer until `signal` ends the start. Rejects with
    * SEATA_STORE_OPEN_FAILED.
    */
-  static async open(options: SingleNodeOptions & StoreWaitOptions & { readonly kv: string }): Promise<SingleNode> {
+  static async open(options: SingleNodeOptions & StoreWaitOptions & OpeningOptions): Promise<SingleNode> {
     const { kv, cluster, name, fragments: wanted, lockParts = 1, storeId, logger } = options
     const storage = await whenStoreAnswers(() => openToServe(kv, logger, options.signal), options)
     try {
+      await untilVacant(storage, { ...options, onOther: () => options.onOther?.(storage) })
+      options.signal?.throwIfAborted()
       const readLayout = () => bootstrap(storage, cluster, name, { fragments: wanted, lockParts, storeId })
       const layout = await whenStoreAnswers(readLayout, options)
       if (layout.fragments !== wanted)

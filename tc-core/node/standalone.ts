@@ -6,7 +6,7 @@ import type { FragmentHealth } from '../replica/common/fragment-health.ts'
 import type { ReplicaOptions, TransferTarget } from '../replica/common/replica-options.ts'
 import { Replica } from '../replica/replica.ts'
 import { Keys } from '../replication/keys.ts'
-import { probe } from '../replication/liveness-probe.ts'
+import { DEAD_AFTER_MS, probe } from '../replication/liveness-probe.ts'
 import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader checks that it still leads, and a deposed process checks the new leader (ms). */
@@ -15,8 +15,6 @@ const CHECK_INTERVAL_MS = 1_000
  * If the store has not answered for longer than this (ms), it was down. A single failed call does not reach this time.
  */
 const AWAY_MS = 2.5 * CHECK_INTERVAL_MS
-/** Without a sign of life for this long, the other process counts as dead (ms). A living leader answers sooner. */
-const DEAD_AFTER_MS = 5_000
 /**
  * A process that takes the lead again this soon after it was replaced was wrongly considered dead (ms). From then on it
  * gets twice the time.

@@ -6,6 +6,8 @@ import type { Lane } from '../storage/common/port.ts'
 
 /** How often a leader looks for a question (ms). */
 const POLL_INTERVAL_MS = 2_000
+/** Without a sign of life for this long, a process counts as dead (ms). A living leader answers sooner. */
+export const DEAD_AFTER_MS = 5_000
 
 /**
  * The value is a counter: an even number is a question, the next odd one its answer. Several processes may ask: while

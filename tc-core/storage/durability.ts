@@ -2,6 +2,7 @@
 // a later change of its settings is the alert `store-unsafe`, and stops no payments.
 import type { Logger } from '../base/logger.ts'
 import { storeKindOf } from '../base/store-kinds.ts'
+import type { Durable } from './common/durable.ts'
 import { type Lane, type Storage, StorageWrapper, type StoreMember } from './common/port.ts'
 import { openStorage } from './open.ts'
 
@@ -10,15 +11,22 @@ const ASK_MS = 1_000
 /** Opens a store for a server, with the result of the check in `whyNotDurable`. Rejects as `openStorage` does. */
 export async function openToServe(url: string, logger: Logger, signal?: AbortSignal): Promise<Storage> {
   const storage = await openStorage(url, signal)
-  return (await needsCheck(url)) ? checked(storage, logger) : storage
+  const claim = await claimIn(url)
+  return claim === null || claim === 'no' ? storage : checked(storage, logger)
 }
 
-/** The other stores flush each write whatever their settings are, or are `memory:`, which promises nothing. */
-export async function needsCheck(url: string): Promise<boolean> {
+/**
+ * What the URL says of a store whose durability depends on its settings. Null for the others, which flush each write
+ * anyway, or are `memory:`, which promises nothing.
+ */
+export async function claimIn(url: string): Promise<Durable | null> {
   const kind = storeKindOf(url)
-  if (kind?.isSql) return (await import('./sql/url.ts')).parseSqlUrl(url, 1).durable !== 'no'
-  return kind?.name === 'redis' && (await import('./redis/url.ts')).parseRedisUrl(url).durable !== 'no'
+  if (kind?.isSql) return (await import('./sql/url.ts')).parseSqlUrl(url, 1).durable
+  return kind?.name === 'redis' ? (await import('./redis/url.ts')).parseRedisUrl(url).durable : null
 }
+
+export const ONLY_TOLD =
+  'durable=yes says that the store keeps its writes in a way that cannot be seen, and nothing has checked that'
 
 export async function checked(storage: Storage, logger: Logger): Promise<Storage> {
   const why = whyNotDurable(storage.url, await storage.members!()!)

@@ -13,6 +13,7 @@ import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
 import { eventually } from '../support/eventually.ts'
 import { recordingLog } from '../support/log.ts'
+import { longTest } from '../support/long-test.ts'
 import { connect, ServerProcess } from '../support/processes.ts'
 import { skipUnless } from '../support/skip.ts'
 import { type Product, runSql, SqlServer } from '../support/sql-server.ts'
@@ -140,24 +141,28 @@ test.serial('Redis: a replica does not vouch for a primary that has not answered
   t.regex(served.whyNotDurable ?? '', /has not told its settings/)
 })
 
-test.serial('Redis: durable=no accepts the risk, and durable=yes vouches only for hidden settings', async (t) => {
-  const { url, send } = await redis(t, LAZY)
-  let clusters = 0
-  const refusal = async (query = '') => refusalAt(t, await startApp(t, { kv: url + query, cluster: `c${++clusters}` }))
-  t.regex(await refusal('?durable=yes'), REFUSED)
-  t.is(await refusal('?durable=no'), '')
-  await t.throwsAsync(refusal('?durable=maybe'), { message: /durable is yes or no/ })
-  await t.throwsAsync(runCommand(['start', '--kv', url, '--check']), { message: /appendfsync always.*durable=no/ })
-  await send('CONFIG SET appendfsync always')
-  for (const hidden of ['config', 'info']) {
-    await send(`ACL SETUSER default +@all -${hidden}`)
-    t.regex(await refusal(), REFUSED, hidden)
-    t.is(await refusal('?durable=yes'), '')
+test.serial(
+  'Redis: durable=no accepts the risk, and durable=yes does not vouch for a file that is flushed late',
+  async (t) => {
+    const { url, send } = await redis(t, LAZY)
+    let clusters = 0
+    const refusal = async (query = '') =>
+      refusalAt(t, await startApp(t, { kv: url + query, cluster: `c${++clusters}` }))
+    t.regex(await refusal('?durable=yes'), REFUSED)
+    t.is(await refusal('?durable=no'), '')
+    await t.throwsAsync(refusal('?durable=maybe'), { message: /durable is yes or no/ })
+    await t.throwsAsync(runCommand(['start', '--kv', url, '--check']), { message: /appendfsync always.*durable=no/ })
+    await send('CONFIG SET appendfsync always')
+    for (const hidden of ['config', 'info']) {
+      await send(`ACL SETUSER default +@all -${hidden}`)
+      t.regex(await refusal(), REFUSED, hidden)
+      t.is(await refusal('?durable=yes'), '')
+    }
+    const waiting = await startApp(t, { kv: url })
+    await send('ACL SETUSER default +@all')
+    await eventually(async () => (await refusalAt(t, waiting)) === '', 'a transaction, once the settings can be read')
   }
-  const waiting = await startApp(t, { kv: url })
-  await send('ACL SETUSER default +@all')
-  await eventually(async () => (await refusalAt(t, waiting)) === '', 'a transaction, once the settings can be read')
-})
+)
 
 test.serial('MariaDB: both logs need a flush at each commit, also in db mode', async (t) => {
   const server = await SqlServer.start(t, 'MariaDB')
@@ -171,6 +176,7 @@ test.serial('MariaDB: both logs need a flush at each commit, also in db mode', a
   await server.set('innodb_flush_log_at_trx_commit', 2)
   await t.throwsAsync(check(), { message: /innodb_flush_log_at_trx_commit is 2: set it to 1.*durable=no/ })
   await t.notThrowsAsync(check('?durable=no'))
+  t.regex((await check('?durable=yes')).join(), /nothing has checked that/)
   t.deepEqual(await runSql(url, 'SHOW TABLES'), [])
   t.regex(await refusalAt(t, await startApp(t, { kv: url })), REFUSED)
 })
@@ -199,7 +205,39 @@ test.serial('PostgreSQL: our commits are synchronous whatever the server says, b
   await server.set('fsync', 0)
   await eventually(async () => (await storage.members!()!)[0]![0]!.lazy!.length > 0, 'the new setting')
   t.regex(await refusalAt(t, await startApp(t, { kv: url })), REFUSED)
+  t.is(await refusalAt(t, await startApp(t, { kv: `${url}?durable=yes`, cluster: 'told' })), '')
+
+  // What Neon shows. The check writes nothing, so it needs no such standby.
+  const check = () => runCommand(['start', '--check', '--kv', url])
+  await server.sql(`ALTER DATABASE "${new URL(url).pathname.slice(1)}" SET neon.timeline_id = '01ab'`)
+  await t.throwsAsync(check(), { message: /fsync is off/ })
+  await server.sql("ALTER SYSTEM SET synchronous_standby_names = 'walproposer'")
+  await server.sql('SELECT pg_reload_conf()')
+  await eventually(() => check().then(Boolean, () => false), 'a passed check')
 })
+
+skipUnless(process.env.MYSQLD, 'needs MYSQLD')('MySQL: a disabled redo log fails the check', async (t) => {
+  const server = await SqlServer.start(t, 'MySQL')
+  const check = ['start', '--check', '--kv', await server.createDatabase()]
+  await t.notThrowsAsync(runCommand(check))
+  await server.sql('ALTER INSTANCE DISABLE INNODB REDO_LOG')
+  await t.throwsAsync(runCommand(check), { message: /the redo log is disabled/ })
+})
+
+for (const flags of [[], ['--workers', '2']])
+  (flags.length > 0 ? longTest : test.serial)(
+    `a server that fails the check leaves the store to one that serves: ${flags}`,
+    async (t) => {
+      const { url, send } = await redis(t)
+      const first = await start(t, url, ...flags).ready()
+      await send('CONFIG SET appendfsync everysec')
+      const second = start(t, url, ...flags)
+      await eventually(() => second.stderr.includes('another process leads this store'), 'the wait')
+      t.is(await refusalAt(t, first), '')
+      await send('CONFIG SET appendfsync always')
+      t.is(await refusalAt(t, await second.ready()), '')
+    }
+  )
 
 test.serial('a peer that waits stops no payments at the others, and stays out of their discovery', async (t) => {
   const { url, send } = await redis(t)

@@ -81,10 +81,10 @@ test('settings that lose data are reported while they apply', async (t) => {
   await send('CONFIG SET maxmemory-policy allkeys-lfu appendonly no appendfsync everysec no-appendfsync-on-rewrite yes')
   const all = ['maxmemory-policy noeviction', 'appendonly yes', 'appendfsync always', 'no-appendfsync-on-rewrite no']
   t.deepEqual(await remedies(plain), all)
-  t.deepEqual(await remedies(durable), all)
+  t.deepEqual(await remedies(durable), all.slice(0, 1))
   await send('ACL SETUSER default -config')
   t.deepEqual(await remedies(plain), [...all.slice(0, 2), undefined])
-  t.regex((await plain.members!()!)[0]![0]!.unsafe![2]!, /^it hides .* durable=yes$/)
+  t.regex((await plain.members!()!)[0]![0]!.unsafe![2]!, /^it hides .* ordinary cache loses .* durable=yes .* MemoryDB/)
   t.deepEqual(await remedies(durable), all.slice(0, 1))
 })
 
@@ -96,7 +96,8 @@ test('kv-check fails for settings that lose data', async (t) => {
   t.regex(lines.join('\n'), /^UNSAFE .*set appendfsync always.*^NOT SAFE/ms)
   await send('ACL SETUSER default -config')
   t.false(await kvCheck(url, () => {}, undefined, 1))
-  t.true(await kvCheck(`${url}?durable=yes`, () => {}, undefined, 1))
+  t.true(await kvCheck(`${url}?durable=yes`, (line) => lines.push(line), undefined, 1))
+  t.regex(lines.slice(-2).join('\n'), /^TOLD +durable=yes .*\n.* only if what its URL tells is true/)
 })
 
 longTest('a start waits until the cluster is formed, and finds the shards however they are announced', async (t) => {

@@ -2,7 +2,7 @@
 import type { Logger } from '../../../tc-core/base/logger.ts'
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { storeKindOf } from '../../../tc-core/base/store-kinds.ts'
-import { lazySettings, needsCheck } from '../../../tc-core/storage/durability.ts'
+import { claimIn, lazySettings, ONLY_TOLD } from '../../../tc-core/storage/durability.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { invalid } from '../../system/invalid.ts'
 
@@ -11,13 +11,17 @@ const RETRY_MS = 1_000
 
 /** Rejects with SEATA_OPTION_INVALID if one crash can rewind the store. One that cannot be asked gets a note. */
 export async function checkStoreSettings(url: string, logger: Logger): Promise<void> {
-  if (!(await needsCheck(url))) return
+  const claim = await claimIn(url)
+  if (claim === null) return
+  if (claim === 'no')
+    return logger.info({}, 'durable=no accepts that one crash may rewind the store, so that was not checked')
   const lazy = await lazyIn(url).catch(({ message }: Error) => {
     logger.info({}, `it was not checked whether one crash can rewind the store: ${message}`)
     return []
   })
   const why = lazySettings(withoutLogin(url), lazy)
   if (why) throw invalid(`no transaction would begin, because ${why}`)
+  if (claim === 'yes') logger.info({}, ONLY_TOLD)
 }
 
 async function lazyIn(url: string): Promise<readonly string[]> {

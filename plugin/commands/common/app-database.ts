@@ -1,8 +1,12 @@
 // Connects to an application's database, and prints SQL and findings, for the commands that prepare such a database.
+
 import { createRequire } from 'node:module'
 import { Option } from 'commander'
+import type { ClientConfig } from 'pg'
 import { redacted } from '../../../tc-core/base/secrets.ts'
 import { splitUrl } from '../../../tc-core/base/url.ts'
+import { requireChannelBinding } from '../../../tc-core/storage/sql/channel-binding.ts'
+import { channelBindingOf } from '../../../tc-core/storage/sql/url.ts'
 import type { Findings } from '../../client/at/migration.ts'
 import type { DatabasePool } from '../../client/databases/database.ts'
 import { invalid } from '../../system/invalid.ts'
@@ -46,7 +50,7 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   const passwords = [URL.parse(url)?.password ?? '']
   const open = (options: object) =>
     isPostgres(url)
-      ? new (load('pg').Pool)({ ...options, connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
+      ? new (load('pg').Pool)({ ...options, ...bindingIn(url), connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
       : load('mysql2/promise').createPool({ ...options, connectTimeout: CONNECT_TIMEOUT_MS })
   try {
     const [jdbc, withoutTls] = url.startsWith('jdbc:') ? jdbcOptions(url, isPostgres(url)) : []
@@ -67,6 +71,19 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   } finally {
     await pool?.end()
   }
+}
+
+/** The options of a pool for `channel_binding=require`, which the driver ignores. */
+function bindingIn(url: string): object {
+  const written = /[?&]channel_?binding=([^&]*)/i.exec(url)?.[1] ?? process.env.PGCHANNELBINDING
+  if (channelBindingOf(written) !== 'require') return {}
+  class Client extends (load('pg') as unknown as typeof import('pg')).Client {
+    constructor(options?: ClientConfig) {
+      super(options)
+      requireChannelBinding(this)
+    }
+  }
+  return { Client, enableChannelBinding: true }
 }
 
 /**

@@ -22,7 +22,12 @@ export function jdbcOptions(url: string, isPostgres: boolean): { readonly passwo
   if (tlsMode === 'disable') return [plain]
   const identity =
     tlsMode === 'verify-full' ? { host: login.host, verifyIdentity: true } : { checkServerIdentity: () => undefined }
-  const ssl = { ...readTlsFiles(tlsFiles), rejectUnauthorized: tlsMode.startsWith('verify'), ...identity }
+  const ssl = {
+    ...readTlsFiles(tlsFiles),
+    ...address.minTls,
+    rejectUnauthorized: tlsMode.startsWith('verify'),
+    ...identity
+  }
   const encrypted = { ...login, ssl }
   return tlsMode === 'prefer' ? [encrypted, plain] : [encrypted]
 }

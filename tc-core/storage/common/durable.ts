@@ -1,6 +1,6 @@
 // The parameter `durable` of a store's URL.
 
-/** `no` accepts a store that one crash can rewind. `yes` vouches for settings that the store hides. */
+/** `no` accepts a store that one crash can rewind. `yes`: the store keeps its writes in a way that we cannot see. */
 export type Durable = 'yes' | 'no' | undefined
 
 /** Throws an error that names the allowed values. */

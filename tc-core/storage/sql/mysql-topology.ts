@@ -53,11 +53,12 @@ export function identityOf(query: Query): Promise<string> {
 }
 
 /**
- * Asks within a transaction, because outside of one a proxy may send the question to a replica. After a failure, the
- * caller drops the connection.
+ * Asks within a transaction, because outside of one a proxy may send the question to a replica. Some do so even
+ * within one, until it locks. After a failure, the caller drops the connection.
  */
-async function onPrimary<T>(query: Query, ask: () => Promise<T>): Promise<T> {
+export async function onPrimary<T>(query: Query, ask: () => Promise<T>): Promise<T> {
   await query('START TRANSACTION')
+  await query('SELECT 1 FOR UPDATE')
   const answer = await ask()
   await query('COMMIT')
   return answer

@@ -23,6 +23,10 @@ export interface SqlAddress {
   readonly database: string
   readonly tlsMode: TlsMode
   readonly tlsFiles: TlsFiles
+  /** Options for Node.js, if the URL allows only the newest version of TLS. */
+  readonly minTls?: { readonly minVersion: 'TLSv1.3' }
+  /** PostgreSQL's parameter of that name: see channel-binding.ts. Default: it is used if the server offers it. */
+  readonly channelBinding?: 'require' | 'disable'
   /** Without TLS, a login may ask MySQL for the key that encrypts the password. */
   readonly allowPublicKeyRetrieval: boolean
   /** PostgreSQL's parameter of that name, by which some providers find the server. */
@@ -46,7 +50,7 @@ const MODES: Readonly<Record<TlsMode, readonly string[]>> = {
   'verify-full': ['verifyfull', 'verifyidentity', 'strict', 'true', '1', '{rejectunauthorized:true}']
 }
 const FILES = { ca: ['ca', 'sslca', 'sslrootcert'], cert: ['cert', 'sslcert'], key: ['key', 'sslkey'] }
-/** Parameters of JDBC drivers that change the mode, or choose what Node.js negotiates by itself. */
+/** Parameters of JDBC drivers that change the mode, or list the versions of TLS. */
 const JDBC_NAMES = [
   'requiressl',
   'verifyservercertificate',
@@ -55,12 +59,15 @@ const JDBC_NAMES = [
   'enabledtlsprotocols',
   'tlsversions'
 ]
+/** Parts of the names of parameters that protect a connection or its login, in the drivers of all languages. */
+const PROTECTS =
+  /ssl|tls|cert|crypt|cipher|fingerprint|(key|trust)store|pub(lic)?key|gssenc|require(auth|peer)|restrictedauth|disabledauth/
 /** Parameters whose defaults libpq takes from variables, such as PGSSLMODE. */
 const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
 /**
  * Throws an error without secrets. Unknown parameters are ignored, because an app's URL has those of its own driver,
- * unless they concern TLS.
+ * unless they protect the connection.
  */
 export function parseSqlUrl(url: string, defaultPort: number, env = process.env): SqlAddress {
   const parts = splitUrl(url, { prefersPassword: true })
@@ -70,8 +77,10 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
   const given = new Map([...new URLSearchParams(query)].map(([name, value]) => [plain(name), value]))
   const first = (...names: string[]) => names.map((name) => given.get(name)).find((value) => value !== undefined)
-  const known = [...MODE_NAMES, ...JDBC_NAMES, ...Object.values(FILES).flat()]
-  const unknown = [...given.keys()].find((name) => /ssl|tls|certificate/.test(name) && !known.includes(name))
+  const known = [...MODE_NAMES, ...JDBC_NAMES, ...Object.values(FILES).flat(), 'allowpublickeyretrieval']
+  // Only its value `require` promises anything.
+  if (first('gssencmode') !== 'require') given.delete('gssencmode')
+  const unknown = [...given.keys()].find((name) => PROTECTS.test(name) && !known.includes(name))
   if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
   if (scheme.startsWith('postgres'))
     for (const names of [MODE_NAMES, ...Object.values(FILES)]) {
@@ -79,6 +88,9 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
       if (value && first(...names) === undefined) given.set(names[0]!, value)
     }
   const mode = modeOf(writtenMode(scheme, given), first(...FILES.ca) !== undefined)
+  const isPostgres = scheme.startsWith('postgres')
+  const channelBinding = channelBindingOf(first('channelbinding') ?? (isPostgres ? env.PGCHANNELBINDING : ''))
+  if (channelBinding === 'require' && !isPostgres) throw new Error('channel_binding is for PostgreSQL: use sslmode')
   const reads = first('reads') ?? 'stale'
   if (reads !== 'stale' && reads !== 'linearizable') throw new Error('reads must be stale or linearizable')
   const files = new URLSearchParams()
@@ -98,12 +110,20 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     // Prisma asks for the check of the certificate with a parameter of its own.
     tlsMode: mode !== 'disable' && first('sslaccept') === 'strict' ? 'verify-full' : mode,
     tlsFiles: tlsFilesIn(files),
+    ...(first('tlsversions', 'enabledtlsprotocols')?.trim() === 'TLSv1.3' && { minTls: { minVersion: 'TLSv1.3' } }),
+    ...(channelBinding && { channelBinding }),
     allowPublicKeyRetrieval: ON.test(first('allowpublickeyretrieval') ?? ''),
     options: first('options') ?? '',
     searchPath: first('currentschema') ?? '',
     linearizableReads: reads === 'linearizable',
     ...(given.has('durable') && { durable: parseDurable(first('durable')) })
   }
+}
+
+export function channelBindingOf(written: string | null | undefined): SqlAddress['channelBinding'] {
+  if (written === 'require' || written === 'disable') return written
+  if (written && written !== 'prefer') throw new Error('channel_binding must be require, prefer or disable')
+  return undefined
 }
 
 /** Also reads JDBC's parameters. `useSSL=true` checks the certificate unless another one turns that off. */
