@@ -199,7 +199,7 @@ xaTest(
     const { services, origins } = await startServices(t, database, 'orders', 'bills', 'bills')
     const { app, seata, run } = services[0]!
     const after = (steps: Step[], read: () => Promise<unknown>) => seata.transaction({}, () => run(steps).then(read))
-    const refused = { message: /XA hides what that has written/ }
+    const refused = { message: /XA hides what an earlier call of that transaction has written/ }
     await t.throwsAsync(
       after([[1, '/', add(1)]], () => fetch(`${origins[2]}/plain`)),
       refused

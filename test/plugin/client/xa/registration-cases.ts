@@ -132,14 +132,19 @@ postgresTest('a rollback that overtakes the answer to the registration still rea
 })
 
 postgresTest("a launcher's own branch is not taken for the work of a failed call", async (t, { service }) => {
-  const [{ pool, rollBack, transactions }, callee] = [await service(), await service()]
+  const { pool, rollBack, transactions } = await service()
+  const callee = await service({ client: { applicationId: 'callee' } })
   recordOnlyWhenAwaited(t)
   await rollBack(async (xid) => {
     const { foreignBranches } = transactions.assertWorking()
     await pool.query(add(1))
     t.is(await foreignBranches.find(), 'none')
-    await t.throwsAsync(callee.api.join(xid, () => callee.pool.query(add(2)).then(() => Promise.reject(BROKEN))))
-    t.is(await foreignBranches.find(), 'unclear')
+    const failing = callee.api.join(xid, async () => {
+      await callee.pool.query(add(2))
+      t.is(await foreignBranches.find(), 'unclear')
+      throw BROKEN
+    })
+    await t.throwsAsync(failing, { is: BROKEN })
   })
 })
 
