@@ -1,8 +1,8 @@
 // The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars.
-// prom-client formats them, and adds metrics of Node's event loop, memory and garbage collection.
+// The Prometheus client formats them, and adds metrics of Node's event loop, memory and garbage collection.
 
 import { setImmediate, setTimeout } from 'node:timers/promises'
-import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from 'prom-client'
+import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from '@prometheus-io/client'
 import { safeLabel } from '../../tc-core/base/one-line.ts'
 import { type Family, gauge, type Labels, type Sample } from '../../tc-core/telemetry/metrics.ts'
 import { VERSION } from '../system/version.ts'
@@ -13,7 +13,7 @@ const BUILD = gauge('seata_build_info', '1, with the running version as a label.
   { labels: { version: VERSION }, value: 1 }
 ])
 
-/** Converts a family to the form in which prom-client reads its own metrics. */
+/** Converts a family to the form in which the Prometheus client reads its own metrics. */
 function metricOf({ name, help, type, samples }: Family): Metric {
   const values = () =>
     samples().map(({ suffix = '', labels, ...sample }) => ({
@@ -54,7 +54,7 @@ function safeLabels(labels: Labels): Labels {
   )
 }
 
-/** What prom-client reads of a metric. In its type definitions, the metric types are numbers. */
+/** What the Prometheus client reads of a metric. In its type definitions, the metric types are numbers. */
 interface Metric {
   readonly name: string
   readonly help: string

@@ -33,7 +33,7 @@ export async function metricsRoutes(scope: FastifyInstance, options: MetricsOpti
   let loaded: ReturnType<typeof registriesOf> | undefined
   const load = () =>
     (loaded ??= import('./metrics-page.ts').then((page) => page.registriesOf(families, otherWorkers?.label)))
-  // prom-client has 90 modules, which an app may never need. A command loads it now, because its first scrape may come
+  // The library has 90 modules, which an app may never need. A command loads it now, because its first scrape may come
   // when its heap is full. The start does not wait for that, and a failure shows at the scrape.
   if (isCommand) scope.addHook('onReady', async () => void load().catch(() => {}))
   scope.get(METRICS_ROUTE.url, METRICS_ROUTE, async (request, reply) => {

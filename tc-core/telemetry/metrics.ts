@@ -10,7 +10,7 @@ export interface Sample {
   readonly exemplar?: Exemplar | undefined
 }
 
-/** An example observation with its trace, in the format of prom-client. */
+/** An example observation with its trace, in the format of the Prometheus client. */
 export interface Exemplar {
   readonly labelSet: { readonly trace_id: string }
   readonly value: number

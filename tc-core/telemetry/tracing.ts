@@ -17,7 +17,7 @@ import type { SpanBuffer } from './span-buffer.ts'
 import { Attribute, EventName, RM_CALL, SpanKind, SpanName } from './span-names.ts'
 
 /**
- * The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which prom-client loads
+ * The API has 50 modules, so it is loaded only if there is an SDK. This is its CommonJS build, which our metrics load
  * as well.
  */
 export const openTelemetry = lazy<typeof import('@opentelemetry/api')>(import.meta, '@opentelemetry/api')

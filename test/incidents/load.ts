@@ -31,6 +31,6 @@ export async function loadProduct(): Promise<void> {
     }
   })
   // These measure the real process, and can never be stopped.
-  createRequire(import.meta.url)('prom-client').collectDefaultMetrics = () => {}
+  createRequire(import.meta.url)('@prometheus-io/client').collectDefaultMetrics = () => {}
   for (const file of globSync(LATE, { cwd: ROOT })) await import(new URL(file, ROOT).href)
 }

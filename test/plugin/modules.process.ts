@@ -6,7 +6,7 @@ import Fastify from 'fastify'
 import { temporaryDirectory } from '../support/directory.ts'
 
 const UNUSED = [
-  /node_modules\/(undici|@exodus|@fastify|@opentelemetry|prom-client|protobufjs|seek-bzip|jose|yaml|redis|lmdb|typebox|commander)\//,
+  /node_modules\/(undici|@exodus|@fastify|@opentelemetry|@prometheus-io|protobufjs|seek-bzip|jose|yaml|redis|lmdb|typebox|commander)\//,
   /gateway\/(nodes|migration|java\/(?!java-url)|discovery\/registry\/(?!url|kinds))/,
   // A single process reports on its store too, and its API has the same schemas.
   /tc-core\/(node\/cluster-|cluster\/(?!metadata|stores\/(store-health|store-metrics|member-watch)|admin\/table-view))/,

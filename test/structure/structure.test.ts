@@ -85,7 +85,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
     'fastify-plugin',
     'jose',
     'openid-client',
-    'prom-client',
+    '@prometheus-io/client',
     'protobufjs',
     'typebox',
     'yaml'

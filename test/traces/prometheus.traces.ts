@@ -69,7 +69,7 @@ longTest('promtool accepts the metrics, and every query of the dashboards of met
     await eventually(async () => (await found()).length > 0, `${metric}: an exemplar with its trace`)
   }
   const scraped = await (await fetch(`http://127.0.0.1:${ports[1]![0]}/metrics`)).text()
-  // Known complaints: Seata's label is in camelCase, and some metrics of prom-client have unusual names.
+  // Known complaints: Seata's label is in camelCase, and some metrics of the Prometheus client have unusual names.
   const known = /^(seata_(exception|transaction) label names|nodejs_active_\w+ non-counter)/
   t.deepEqual(
     promtool(scraped).filter((line) => !known.test(line)),

@@ -2,7 +2,6 @@
 
 import { createRequire } from 'node:module'
 import { Option } from 'commander'
-import type { ClientConfig } from 'pg'
 import { redacted } from '../../../tc-core/base/secrets.ts'
 import { splitUrl } from '../../../tc-core/base/url.ts'
 import { requireChannelBinding } from '../../../tc-core/storage/sql/channel-binding.ts'
@@ -77,8 +76,8 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
 function bindingIn(url: string): object {
   const written = /[?&]channel_?binding=([^&]*)/i.exec(url)?.[1] ?? process.env.PGCHANNELBINDING
   if (channelBindingOf(written) !== 'require') return {}
-  class Client extends (load('pg') as unknown as typeof import('pg')).Client {
-    constructor(options?: ClientConfig) {
+  class Client extends load('pg').Client {
+    constructor(options: object) {
       super(options)
       requireChannelBinding(this)
     }
@@ -108,11 +107,17 @@ function forMysqlClient(sql: string): string {
 
 type Pool = DatabasePool & { query(sql: string): Promise<unknown>; end(): Promise<void> }
 
+interface Driver {
+  Pool: new (options: object) => Pool
+  Client: new (options: object) => Parameters<typeof requireChannelBinding>[0]
+  createPool(options: object): Pool
+}
+
 /**
  * Loads a driver, preferably from the working folder. The drivers are optional, and this command may be installed
  * elsewhere than the application.
  */
-function load(name: string): { Pool: new (options: object) => Pool; createPool(options: object): Pool } {
+function load(name: string): Driver {
   const require = createRequire(import.meta.url)
   try {
     return require(require.resolve(name, { paths: [process.cwd(), import.meta.dirname] }))

@@ -35,7 +35,7 @@ test('logins and servers are read', (t) => {
 test('each spelling of TLS has its mode', (t) => {
   const modes = {
     '': 'prefer',
-    'sslmode=require&channel_binding=require': 'require',
+    'sslmode=require&channel_binding=prefer': 'require',
     'sslmode=require&sslaccept=strict': 'verify-full',
     'sslmode=disable&sslaccept=strict': 'disable',
     'ssl-mode=REQUIRED': 'require',
