@@ -1,4 +1,5 @@
-# Publishes the release of a version tag. It needs the secret NPM_TOKEN, and a public repository for npm's provenance.
+# Publishes the release of a version tag. Both packages must name this workflow as their trusted publisher on npm.
+# npm's provenance needs a public repository.
 name: Release
 
 on:
@@ -34,8 +35,8 @@ jobs:
       image: ${{ steps.names.outputs.image }}
       version: ${{ steps.names.outputs.version }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - id: names
@@ -47,7 +48,7 @@ jobs:
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
         env:
           IMAGE: ${{ steps.names.outputs.image }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: ${{ runner.temp }}/release
@@ -62,17 +63,17 @@ jobs:
       id-token: write
       attestations: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/login-action@v3
+      - uses: docker/setup-buildx-action@v4
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
       - id: push
-        uses: docker/build-push-action@v6
+        uses: docker/build-push-action@v7
         with:
           context: .
           file: examples/compose/Dockerfile
@@ -80,7 +81,7 @@ jobs:
           provenance: mode=max
           sbom: true
           push: true
-      - uses: actions/attest-build-provenance@v2
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ needs.build.outputs.image }}
           subject-digest: ${{ steps.push.outputs.digest }}
@@ -98,21 +99,17 @@ jobs:
       matrix:
         package: [fastify-seata, fastify-seata-client]
     steps:
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
-      - run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          npm publish "./$FILE" --provenance --access public --tag "$DIST_TAG"
+      - run: npm publish "./$FILE" --provenance --access public --tag "$DIST_TAG"
         env:
           # A plain install must not get a release candidate.
           DIST_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
           FILE: ${{ matrix.package }}-${{ needs.build.outputs.version }}.tgz
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   files:
     needs: npm
@@ -123,10 +120,10 @@ jobs:
       id-token: write
       attestations: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
-      - uses: actions/attest-build-provenance@v2
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-checksums: SHA256SUMS
       - run: >-
