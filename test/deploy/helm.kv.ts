@@ -1,7 +1,9 @@
 // The Helm chart, rendered by the real `helm`. Its pods are started as processes.
 
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { get } from 'node:http'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { parse } from 'yaml'
@@ -280,6 +282,19 @@ test('the value open takes the words of the option, and lets Prometheus in', asy
   t.deepEqual(properties.open.items.enum, [...OPEN_WORDS])
   const pod = (await install(t, { open: ['metrics'], monitoring: { serviceMonitor: true } })).named('seata-0')
   t.deepEqual([await statusOf(pod, '/metrics'), await statusOf(pod, '/api/v1/transactions')], [200, 401])
+})
+
+test('a caller without a login may use the names of the Service, and those of allowedHosts', async (t) => {
+  const pod = (await install(t, { open: ['api'], options: { allowedHosts: ['tc.example'] } })).named('seata-0')
+  const statusAs = async (host: string) => {
+    const asked = get({ host: pod.ip, port: pod.port('http'), path: '/api/v1/transactions', headers: { host } })
+    const [answer] = await once(asked, 'response')
+    return answer.resume().statusCode
+  }
+  for (const host of ['seata', 'seata.shop:7091', 'seata.shop.svc', 'seata.shop.svc.cluster.local', 'tc.example']) {
+    t.is(await statusAs(host), 200, host)
+  }
+  t.not(await statusAs('seata.elsewhere'), 200)
 })
 
 test('a pod that kubectl scale adds neither starts nor gets clients', (t) => {

@@ -146,7 +146,10 @@ export class Pods {
       (value ?? this.#valueOf(pod, valueFrom))
         ?.replace(mounted, pod.root)
         .replace('0.0.0.0', this.all.length > 1 ? pod.ip : '$&')
-        .replace(/[\w.-]+\.svc\.cluster\.local/g, (host: string) => this.dns.get(host) ?? fail(`DNS has no ${host}`))
+        .replace(/[\w.-]+\.svc\.cluster\.local/g, (host: string) =>
+          // These names are compared with headers, and never looked up.
+          name === 'SEATA_ALLOWED_HOSTS' ? host : (this.dns.get(host) ?? fail(`DNS has no ${host}`))
+        )
     ])
     return Object.fromEntries(variables)
   }

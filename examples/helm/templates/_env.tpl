@@ -8,6 +8,7 @@
 - { name: SEATA_CONFIG, value: "/etc/seata/options/seata.yml{{ if include "seata.secretOptions" $root }},/etc/seata/secret-options/seata.yml{{ end }}" }
 - { name: SEATA_HOST, value: "{{ if $v.ipv6 }}::{{ else }}0.0.0.0{{ end }}" }
 - { name: SEATA_HTTP_PORT, value: "{{ $v.ports.http }}" }
+- { name: SEATA_ALLOWED_HOSTS, value: {{ include "seata.hosts" $root | quote }} }
 {{- if include "seata.hasKey" $root }}
 {{ include "seata.secretVariable" (list $root "SEATA_CLUSTER_KEY" $v.clusterKey "cluster-key" "cluster-key") }}
 {{- end }}

@@ -96,6 +96,25 @@ resources:
       key: {{ if $existing }}{{ index . 3 }}{{ else }}{{ index . 4 }}{{ end }}
 {{- end }}
 
+{{/* The name of a Service's port for HTTP. A service mesh takes the protocol from it, so it must not deny TLS. */}}
+{{- define "seata.httpPortName" -}}
+{{ if not .Values.tls.existingSecret }}http{{ else if eq .Values.tls.mode "optional" }}tcp-http{{ else }}https{{ end }}
+{{- end }}
+
+{{/* The names of our own Services, and those of the option allowedHosts, which this variable would otherwise hide. */}}
+{{- define "seata.hosts" -}}
+{{- $hosts := list }}
+{{- $name := include "seata.name" . }}
+{{- range $service := ternary (list $name (print $name "-nodes")) (list $name) (eq .Values.mode "cluster") }}
+{{- $short := printf "%s.%s" $service $.Release.Namespace }}
+{{- $hosts = concat $hosts (list $service $short (print $short ".svc") (print $short ".svc." $.Values.clusterDomain)) }}
+{{- end }}
+{{- range $key, $value := .Values.options }}
+{{- if and $value (regexMatch "(?i)^(seata[.])?allowed.?hosts$" $key) }}{{ $hosts = append $hosts (join "," $value) }}{{ end }}
+{{- end }}
+{{- join "," $hosts }}
+{{- end }}
+
 {{/* Takes the root, and the kind of probe. The kubelet has no client certificate. */}}
 {{- define "seata.probe" -}}
 {{- $tls := (first .).Values.tls -}}

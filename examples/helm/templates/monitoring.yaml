@@ -20,7 +20,7 @@ spec:
       app.kubernetes.io/name: fastify-seata
       app.kubernetes.io/instance: {{ quote (include "seata.name" .) }}
   endpoints:
-    - port: http
+    - port: {{ include "seata.httpPortName" . }}
       interval: {{ $monitoring.interval }}
       {{- with $monitoring.tokenSecret }}
       authorization:

@@ -69,7 +69,7 @@ spec:
     {{- include "seata.selector" $pods | nindent 4 }}
   ports:
     - { name: link, port: {{ .Values.ports.link }}, targetPort: link }
-    - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
+    - { name: {{ include "seata.httpPortName" . }}, port: {{ .Values.ports.http }}, targetPort: http }
 ---
 {{ include "seata.budget" $pods }}
 {{- /* An upgrade with --reuse-values may lack the value. */}}
