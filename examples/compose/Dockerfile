@@ -1,6 +1,6 @@
 # The image of fastify-seata. Build it in the project's folder: `docker build -f examples/compose/Dockerfile -t fastify-seata .`
 # Only nodes with `--kv etcd:DIR` need etcd. `--target without-etcd` leaves it out, and ETCD_IMAGE can name a mirror.
-ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.5.37
+ARG ETCD_IMAGE=gcr.io/etcd-development/etcd:v3.6.18
 
 FROM node:26 AS build
 WORKDIR /src

@@ -2,7 +2,7 @@
 name: fastify-seata
 
 x-etcd: &etcd
-  image: gcr.io/etcd-development/etcd:v3.5.37
+  image: gcr.io/etcd-development/etcd:v3.6.18
   entrypoint: /usr/local/bin/etcd
   restart: unless-stopped
   networks: [store]

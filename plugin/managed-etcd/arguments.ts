@@ -23,16 +23,6 @@ const TUNING = {
   'log-level': 'warn'
 }
 
-/**
- * Limits the batches of a compaction, because writes wait for each batch. With still smaller ones, compaction could
- * fall behind a busy cluster.
- * This is an environment variable because etcd 3.6 has renamed the setting: an unknown flag would stop a later etcd,
- * and so would both names together.
- */
-function compactionBatch(): NodeJS.ProcessEnv {
-  return process.env.ETCD_COMPACTION_BATCH_LIMIT ? {} : { ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT: '250' }
-}
-
 export function peerUrlOf(config: Config, { own }: EtcdTopology): string {
   return `${schemeOf(config)}://${own.peer}`
 }
@@ -92,9 +82,7 @@ export function environmentFor(args: readonly string[]): NodeJS.ProcessEnv {
   const flags = [...args.map((arg) => arg.slice(2).split('=')[0]!), ...OWN, ...NEVER]
   const taken = new Set(flags.map(variableOf))
   return Object.fromEntries(
-    Object.entries({ ...compactionBatch(), ...process.env }).filter(
-      ([name]) => !taken.has(name) && !name.startsWith('SEATA_')
-    )
+    Object.entries(process.env).filter(([name]) => !taken.has(name) && !name.startsWith('SEATA_'))
   )
 }
 

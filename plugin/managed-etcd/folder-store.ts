@@ -14,7 +14,7 @@ import { Folder, type Notes } from './folder.ts'
 import { callEtcd } from './grpc.ts'
 import { storeUrl } from './managed-etcd.ts'
 import { type EtcdMembers, MemberClient } from './members.ts'
-import { checkVersion, commandOf, endWithThisProcess, lastError, launch, stop } from './process.ts'
+import { commandOf, endWithThisProcess, lastError, launch, stop } from './process.ts'
 
 /** Registers a cleanup. The cleanups run at the end, in reverse order. */
 export type Defer = (undo: () => void | Promise<void>) => void
@@ -104,7 +104,6 @@ export async function runAlone(
   defer: Defer,
   name = 'restored'
 ): Promise<{ url: string; members: EtcdMembers }> {
-  await checkVersion()
   const [client, peer] = (await freeAddresses(2)) as [string, string]
   const topology = { ip: '127.0.0.1', own: { link: '', client, peer }, others: [], isShared: false, founders: [] }
   const args = argumentsOf({ tlsCert: '' } as Config, name, topology, folder)

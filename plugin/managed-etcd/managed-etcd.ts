@@ -16,18 +16,9 @@ import { logAccess, requiredName } from './certificate-name.ts'
 import { Folder } from './folder.ts'
 import { clientsOf, type EtcdMembers, MemberClient } from './members.ts'
 import { foreignData } from './own-cluster.ts'
-import {
-  adopt,
-  checkVersion,
-  commandOf,
-  type EtcdProcess,
-  lastError,
-  launch,
-  limitLog,
-  signal,
-  stop
-} from './process.ts'
+import { adopt, commandOf, type EtcdProcess, lastError, launch, limitLog, signal, stop } from './process.ts'
 import type { EtcdTopology } from './topology.ts'
+import { installedVersion, refuseSkippedVersion } from './version.ts'
 
 export interface ManagedEtcdOptions {
   readonly config: Config
@@ -118,8 +109,9 @@ export class ManagedEtcd {
 
   /** Resolves with the URL of the store when there is a cluster of etcd. Rejects with SEATA_STORE_OPEN_FAILED. */
   async start(): Promise<string> {
-    await checkVersion()
-    const folder = (this.#folder = await Folder.open(this.#options.config.kv.slice('etcd:'.length)))
+    const directory = this.#options.config.kv.slice('etcd:'.length)
+    await refuseSkippedVersion(directory, await installedVersion())
+    const folder = (this.#folder = await Folder.open(directory))
     this.#stopLog = limitLog(folder.log)
     process.once('exit', this.#onExit)
     const hasData = await this.#hasUsableData(folder)

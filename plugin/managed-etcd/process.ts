@@ -5,8 +5,8 @@ import { closeSync, copyFileSync, openSync, readFileSync, statfsSync, statSync, 
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { SeataError } from '../../tc-core/base/errors.ts'
 import { PRIVATE_FILE } from '../../tc-core/storage/common/directory.ts'
+import { installedVersion, refuseSkippedVersion, withCompactionBatch } from './version.ts'
 
 /** How often an adopted process is checked for its end, and the log for its size (ms). */
 const POLL_MS = 250
@@ -16,6 +16,7 @@ const MAX_LOG_BYTES = 10 * 1024 * 1024
 const STOP_MS = 5_000
 /** A disk with less free space counts as full: etcd fails before the last byte is used. */
 const FULL_BYTES = 1024 * 1024
+const DATA_FLAG = '--data-dir='
 
 export interface EtcdProcess {
   readonly pid: number
@@ -25,27 +26,15 @@ export interface EtcdProcess {
   readonly logFrom: number
 }
 
-/** Rejects with SEATA_STORE_OPEN_FAILED if etcd is missing or too old. */
-export async function checkVersion(): Promise<void> {
-  const installed = await promisify(execFile)('etcd', ['--version']).catch((error: NodeJS.ErrnoException) => error)
-  const refuse = (why: string) => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:DIR', why])
-  if (installed instanceof Error) {
-    if (installed.code !== 'ENOENT') throw refuse(`etcd --version fails: ${installed.message}`)
-    throw refuse(
-      'there is no etcd on the PATH. Install a version from 3.4 to 3.6 (Debian: apt-get install etcd-server; macOS: brew install etcd), or name a running one with --kv etcd://HOST:PORT'
-    )
-  }
-  const [, major, minor] = /etcd Version: (\d+)\.(\d+)/.exec(installed.stdout) ?? []
-  if (Number(major) !== 3 || Number(minor) < 4)
-    throw refuse(`etcd ${major}.${minor} is installed, but a version from 3.4 to 3.6 is needed`)
-}
-
 /** Starts etcd. Its output is appended to the file `log`. Rejects if it cannot be started. */
 export async function launch(args: readonly string[], env: NodeJS.ProcessEnv, log: string): Promise<EtcdProcess> {
+  // The program may have been replaced since the start of the node.
+  const version = await installedVersion()
+  await refuseSkippedVersion(args.find((arg) => arg.startsWith(DATA_FLAG))!.slice(DATA_FLAG.length), version)
   const output = openSync(log, 'a', PRIVATE_FILE)
   const logFrom = sizeOf(log)
   // etcd would send the traffic between its members through the proxy that is meant for outside services.
-  const direct = { ...env, NO_PROXY: '*', no_proxy: '*' }
+  const direct = { ...withCompactionBatch(env, version), NO_PROXY: '*', no_proxy: '*' }
   // etcd gets its own process group, so that Ctrl-C stops only the node, which needs etcd until it has transferred its
   // leads.
   const child = spawn('etcd', args, { detached: true, stdio: ['ignore', output, output], env: direct })

@@ -9,8 +9,8 @@ import { type Command, defaultOf, optionsFor } from '../../config/options/option
 import { isManagedEtcd, urlsOf } from '../../config/options/values.ts'
 import { workersOf } from '../../config/options/workers.ts'
 import { checkEtcd } from '../../managed-etcd/check.ts'
-import { checkVersion } from '../../managed-etcd/process.ts'
 import { findTopology, withListenAddress } from '../../managed-etcd/topology.ts'
+import { installedVersion, refuseSkippedVersion } from '../../managed-etcd/version.ts'
 import { parseParticipants } from '../../participants/participants-file.ts'
 import { refuseOpenGateway, refuseOpenNode } from '../../security/open-links.ts'
 import { openSecurity, reachOf } from '../../server/security.ts'
@@ -111,7 +111,10 @@ async function obstaclesHere(command: Command, config: Config, logger: Logger): 
   const checks = listenersOf(command, config).map((listener) => () => checkListener(listener))
   if (command !== 'gateway') checks.push(() => checkLocalStore(command, config, logger))
   if (command !== 'gateway' && workersOf(config.workers) > 1) checks.push(checkTemporaryFolder)
-  if (isManagedEtcd(config.kv)) checks.push(() => checkVersion().catch(notInstalled))
+  if (isManagedEtcd(config.kv))
+    checks.push(() =>
+      installedVersion().then((version) => refuseSkippedVersion(config.kv.slice('etcd:'.length), version), notInstalled)
+    )
   const obstacles = new Set<string>()
   for (const one of checks)
     await one().catch((error: unknown) => {

@@ -101,18 +101,3 @@ test.serial('variables of etcd cannot move its data or change how it begins', (t
     ['ETCD_HEARTBEAT_INTERVAL']
   )
 })
-
-test("etcd compacts in small batches, unless a variable with either of that setting's names says otherwise", (t) => {
-  const names = ['ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT', 'ETCD_COMPACTION_BATCH_LIMIT']
-  const given = () => names.map((name) => environmentFor([])[name])
-  t.deepEqual(given(), ['250', undefined])
-  for (const name of names) {
-    process.env[name] = '7'
-    const values = given()
-    delete process.env[name]
-    t.deepEqual(
-      values,
-      names.map((other) => (other === name ? '7' : undefined))
-    )
-  }
-})
