@@ -63,7 +63,7 @@ export function overviewOf(parts: readonly FragmentOverview[]): FragmentOverview
   }
 }
 
-/** Counts the groups in the lists, for Java servers and for leaders of 1.0.0, which do not count them. */
+/** Counts the groups in the lists, for Java servers, which do not count them. */
 function groupsIn({ failed, retrying, paused = [] }: FragmentOverview): Record<string, number> {
   const groups = Map.groupBy([...failed, ...retrying, ...paused], problemKeyOf)
   return Object.fromEntries([...groups].map(([key, all]) => [key, all.length]))

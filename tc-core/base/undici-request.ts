@@ -7,7 +7,7 @@ export interface UndiciRequest {
   readonly host: string | null
   readonly method: string
   readonly path: string
-  /** Alternating names and values. Before undici 6, the headers are one text. */
+  /** Alternating names and values. A library may bring undici 5, which publishes one text on the same channel. */
   headers: unknown[] | string
   addHeader(name: string, value: string): unknown
 }

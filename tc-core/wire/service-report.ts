@@ -5,7 +5,7 @@ import { LEFTOVER_KINDS, type Leftovers } from './leftovers.ts'
 
 /** A line in the `extraData` of a TM's registration: the client would like to send reports. */
 export const SENDS_REPORTS = 'reports=1\n'
-/** A gateway appends this to its version for such a client. Seata's server and 1.0.0 do not, and get no reports. */
+/** A gateway appends this to its version for such a client. Seata's server does not, and gets no reports. */
 export const TAKES_REPORTS = '-reports'
 /** Seata's own type codes end far below this one. */
 export const SERVICE_REPORT = 0x7f01
