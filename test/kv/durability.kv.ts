@@ -93,7 +93,8 @@ for (const { name: kind } of STORE_KINDS)
       for (const kv of [url, `${url}${url.includes('?') ? '&' : '?'}durable=no`]) {
         const lines = await check(kv)
         t.regex(lines.at(-1)!, /^The settings are valid/)
-        t.notRegex(lines.join('\n'), /rewind/)
+        // The note only repeats what the URL has told.
+        t.notRegex(lines.join('\n').replace(/^note: durable=no .*/m, ''), /rewind/)
         if (!url.includes('://')) t.notRegex(lines.join('\n'), /durable=no/)
       }
       if (kind !== 'managedEtcd') return void t.is(await refusalAt(t, await startApp(t, { kv: url })), '')

@@ -1,12 +1,21 @@
 // Each entry of both packages keeps all that the last release exported: its values, its types, and their members.
 // The exceptions are in intended-changes.ts.
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import test, { type ExecutionContext } from 'ava'
+import test from 'ava'
 import { ROOT } from '../package/project.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { INTENDED_CHANGES, NEW_ENGINES } from './intended-changes.ts'
-import { checkTypes, clientPackageOf, compile, manifestOf, packageOf, TYPE_CHECK, typesIn } from './packages.ts'
+import { NEW_ENGINES } from './intended-changes.ts'
+import {
+  checkTypes,
+  clientPackageOf,
+  compile,
+  manifestOf,
+  packageOf,
+  TYPE_CHECK,
+  typesIn,
+  withIntendedChanges
+} from './packages.ts'
 import { checkout, LAST } from './released.ts'
 
 /** Types of what programs give us, and lists that may grow. They may become wider, and all others only narrower. */
@@ -60,20 +69,6 @@ function checksOfType(name: string): string[] {
 }
 
 const checkOfValue = (name: string) => `(value: Members<typeof now.${name}>): Members<typeof before.${name}> => value`
-
-/** A copy of a released package whose types have got the intended changes. */
-function withIntendedChanges(t: ExecutionContext, released: string): string {
-  const copy = temporaryDirectory(t)
-  cpSync(released, copy, { recursive: true })
-  for (const { what, types = [] } of INTENDED_CHANGES)
-    for (const { file, from, to } of types) {
-      if (manifestOf(released).name === 'fastify-seata-client' && !file.startsWith('plugin/client/')) continue
-      const text = readFileSync(join(copy, 'dist', file), 'utf8')
-      t.true(text.includes(from), what)
-      writeFileSync(join(copy, 'dist', file), text.replaceAll(from, to))
-    }
-  return copy
-}
 
 for (const [name, build] of Object.entries({ 'fastify-seata': packageOf, 'fastify-seata-client': clientPackageOf }))
   test.serial(`each entry of ${name} fits programs written against the last release`, async (t) => {

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { optionsFor } from '../../plugin/config/options/options.ts'
 import { isRemovedOption, NEW_ENGINES } from './intended-changes.ts'
-import { checkTypes, manifestOf, packageOf, typesIn } from './packages.ts'
+import { checkTypes, manifestOf, packageOf, typesIn, withIntendedChanges } from './packages.ts'
 import { checkout, internalsOf, LAST } from './released.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -44,7 +44,9 @@ test('its types fit programs written against the last release', (t) => {
   )
   t.true(names.length > 3, names.join())
   const lines = names.map((name) => `export const of${name} = (ours: now.${name}): before.${name} => ours`)
-  const [before, now] = [theirs, ours].map((made) => JSON.stringify(join(made, 'dist/plugin/index.js')))
+  const [before, now] = [withIntendedChanges(t, theirs), ours].map((made) =>
+    JSON.stringify(join(made, 'dist/plugin/index.js'))
+  )
   const text = `import type * as before from ${before}
 import type * as now from ${now}
 // What a program gets.

@@ -25,6 +25,10 @@ export const INTENDED_CHANGES: readonly IntendedChange[] = [
         to: 'refuse(cause?: unknown): void; bind<T extends object>(target: T): T; label(labels: object): void'
       }
     ]
+  },
+  {
+    what: 'the type of a switch lacks y and n',
+    types: [{ file: 'plugin/config/options/written.d.ts', from: " | 'y' | 'n'", to: '' }]
   }
 ]
 

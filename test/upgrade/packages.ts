@@ -1,8 +1,12 @@
 // A version as npm would hand it out: compiled, with its types, in a folder where a program of a user can lie beside it.
+
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import type { ExecutionContext } from 'ava'
 import { buildOnce } from '../support/build-once.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { INTENDED_CHANGES } from './intended-changes.ts'
 
 interface Manifest {
   readonly name: string
@@ -63,4 +67,18 @@ export function typesIn(text: string): string[] {
   )
   const declared = [...text.matchAll(/export (?:declare )?(?:type|interface) (\w+)/g)].map(([, name]) => name!)
   return [...lists.map((item) => item.split(' as ').at(-1)!), ...declared].filter((name) => name !== '')
+}
+
+/** A copy of a released package whose types have got the intended changes. */
+export function withIntendedChanges(t: ExecutionContext, released: string): string {
+  const copy = temporaryDirectory(t)
+  cpSync(released, copy, { recursive: true })
+  for (const { what, types = [] } of INTENDED_CHANGES)
+    for (const { file, from, to } of types) {
+      if (manifestOf(released).name === 'fastify-seata-client' && !file.startsWith('plugin/client/')) continue
+      const text = readFileSync(join(copy, 'dist', file), 'utf8')
+      t.true(text.includes(from), what)
+      writeFileSync(join(copy, 'dist', file), text.replaceAll(from, to))
+    }
+  return copy
 }
