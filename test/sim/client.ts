@@ -38,7 +38,7 @@ export interface ConnectionOptions {
   /** Index of the first gateway to connect to. Default: random. */
   readonly turn?: number
   /** Handles a phase-two call. `answer` sends the branch status; an RM may also never answer. */
-  called(message: Message, answer: (branchStatus: number) => void): void
+  called(message: Message, answer: (branchStatus: number, msg?: string) => void): void
   /** An injected bug: the receiver of an answer assigns it to its own call with the same number. */
   readonly numbers?: CallNumbers | undefined
   /** A request got no answer, although its connection stayed open. */
@@ -173,10 +173,10 @@ export class Connection {
       const { numbers } = this.#options
       const from = gatewayOf(stream)
       if (from) numbers?.called(from, id, message)
-      return this.#options.called(message, (branchStatus) => {
+      return this.#options.called(message, (branchStatus, msg = '') => {
         const by = gatewayOf(this.#stream)
         const { type, xid, branchId } = (from && by && numbers?.taken(from, by, id)) ?? message
-        const answer = { type: type + 1, resultCode: 1, xid, branchId, branchStatus }
+        const answer = { type: type + 1, resultCode: msg === '' ? 1 : 0, msg, xid, branchId, branchStatus }
         // Use the current connection, as Java clients do. It may lead to another gateway, or to a restarted one.
         if (this.#ready) this.#send(MessageType.Response, id, this.#bodyOf(answer))
       })

@@ -1,4 +1,5 @@
 // Mutation testing: the judges find injected bugs. These are the bugs that need few runs; `npm run sim -- --mutations` checks all.
+import { OUTAGE_RULES } from '../../tc-core/core/step/rules.ts'
 import { longTest } from '../support/long-test.ts'
 import { find } from './find.ts'
 import { MUTATIONS, type Mutation } from './mutations.ts'
@@ -19,6 +20,7 @@ const QUICK: readonly Mutation[] = [
   'own-action',
   'one-provider',
   'same-provider',
+  ...(Object.keys(OUTAGE_RULES) as Mutation[]),
   'hold-refuses',
   'hold-waits',
   'hold-calls-nobody',

@@ -67,10 +67,10 @@ export class Repairs {
     const branches = [...chosen.branches.values()]
     if (action === 'mark') return this.#mark(chosen, random.next() < 0.7 ? branches : [])
     const rows = branches.flatMap((branch) => branch.rows)
-    if (action !== 'release') return this.#request({ action, xid: chosen.xid })
+    if (action !== 'release') return this.request({ action, xid: chosen.xid })
     if (rows.length === 0) return
     const { resourceId, table, pk } = rowOf(random.pick(rows))
-    this.#request({ action, xid: chosen.xid, row: { resource: resourceId, table, key: pk } })
+    this.request({ action, xid: chosen.xid, row: { resource: resourceId, table, key: pk } })
   }
 
   #mark({ xid, decision }: Logged, branches: readonly LoggedBranch[]): void {
@@ -78,7 +78,7 @@ export class Repairs {
     const isRight = random.next() < 0.9
     const outcome = (decision === 'commit') === isRight ? 'committed' : 'rolled-back'
     const branch = branches.length > 0 ? { branch: String(random.pick(branches).branchId) } : {}
-    this.#request({ action: 'mark', xid, outcome, ...branch })
+    this.request({ action: 'mark', xid, outcome, ...branch })
   }
 
   #finish(): void {
@@ -90,14 +90,14 @@ export class Repairs {
       if (ended || (stage !== 'paused' && stage !== 'failed') || now < (this.#acted.get(xid) ?? 0) + AGAIN_MS) continue
       this.#acted.set(xid, now)
       const chance = random.next()
-      if (chance < 0.2) this.#request({ action: 'give-up', xid })
+      if (chance < 0.2) this.request({ action: 'give-up', xid })
       else if (chance < 0.4) this.#mark(transaction, [])
-      else this.#request({ action: stage === 'paused' ? 'resume' : 'retry', xid })
+      else this.request({ action: stage === 'paused' ? 'resume' : 'retry', xid })
     }
   }
 
   /** Sends the action to the leader of its fragment. */
-  #request(action: Action): void {
+  request(action: Action): void {
     const { cluster, judges, homes, trace } = this.#options
     const { xid, row } = action
     const own = judges.history.transactions.get(xid)!.fragment

@@ -17,6 +17,7 @@ import { Kv, NORMAL } from './kv.ts'
 import { Machine } from './machine.ts'
 import { type Names, SAGA } from './names.ts'
 import { Network } from './network.ts'
+import { SHOP } from './outage.ts'
 import { PROVIDERS } from './remote-actions.ts'
 import { Replicas } from './replicas.ts'
 import type { Stage } from './stage.ts'
@@ -122,7 +123,7 @@ function connectRms(
   const rms = apps
     .map(({ name }) => names.application(name))
     .map((id) => ({ applicationId: id, resources: [...names.resources, `${id}#${GROUP}`] }))
-  for (const rm of [...rms, ...PROVIDERS]) {
+  for (const rm of [...rms, ...PROVIDERS, SHOP]) {
     new Connection(machine, {
       ...rm,
       version: '2.0.0',

@@ -44,6 +44,8 @@ export interface Situation {
   readonly remote: boolean
   /** Databases do not know XA branches that are committed already. If there is an operator, they also lose some. */
   readonly missingXa: boolean
+  /** The refunds of a further service fail for seconds. Retries are quick, so that its transactions back off. */
+  readonly outage: boolean
 }
 
 /** The share of runs with each condition. */
@@ -68,7 +70,8 @@ const SHARES: Readonly<Record<keyof Situation, number>> = {
   backedUp: 0.3,
   xa: 0.15,
   remote: 0.2,
-  missingXa: 0.3
+  missingXa: 0.3,
+  outage: 0.1
 }
 
 export function situationOf(random: Random, wanted: Partial<Situation> = {}): Situation {

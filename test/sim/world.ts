@@ -21,6 +21,7 @@ import { FAULTS_OF, hooksOf, isPlanted, type Mutation, SITUATION_OF } from './mu
 import { type Names, ODD, PLAIN } from './names.ts'
 import { Network } from './network.ts'
 import { isRemoved, Operator } from './operator.ts'
+import { DEADLINE_MS, Outage, PERIOD_MS } from './outage.ts'
 import { packOften } from './packing.ts'
 import { isPeerBug } from './peers/bugs.ts'
 import { PeersWorld } from './peers/world.ts'
@@ -110,6 +111,7 @@ class World implements Stage {
   readonly #isRecorded: boolean
   readonly #hasOldClients: boolean
   readonly #hasGoClient: boolean
+  readonly #hasDeadline: boolean
   /** What the automation has done, by event. */
   readonly #changes = new Map<string, number>()
   #breach: string | null = null
@@ -125,6 +127,7 @@ class World implements Stage {
     this.#isRecorded = aim === undefined && seed % 4 === 0
     this.#hasOldClients = aim === 'own-rollback'
     this.#hasGoClient = aim === 'late-rollback'
+    this.#hasDeadline = aim === 'last-try'
     const chance = (purpose: number) => random(seed * 16 + purpose)
     const draw = chance(1)
     this.random = chance(2)
@@ -158,6 +161,7 @@ class World implements Stage {
         xa: false,
         remote: false,
         missingXa: false,
+        outage: false,
         ...SITUATION_OF[aim]
       }
     )
@@ -175,6 +179,8 @@ class World implements Stage {
       rpcTcRequestTimeout: 1_500,
       xaerNotaRetryTimeout: 500,
       lockWait: LOCK_WAIT_MS,
+      ...(this.#situation.outage && { retryPeriod: PERIOD_MS }),
+      ...(this.#hasDeadline && { maxRollbackRetryTimeout: DEADLINE_MS }),
       ...(core && { without: core })
     }
     this.stores = new SimStores(this.kv, this.#situation.stored, planted)
@@ -358,6 +364,7 @@ class World implements Stage {
     this.#backups?.takeUntil(end).catch((error) => this.#fail(error))
     if (this.stores.letters.length > 1) time.at(WORK_FROM_MS + random.below(end / 3), () => this.stores.add(this))
     this.#scheduleFaults(end)
+    if (this.#situation.outage) this.#beginOutage()
     this.#watchReplicas()
     if (this.#loss) this.#loss.schedule(2 * WORK_FROM_MS, () => void (this.#done = true))
     else time.at(end, () => this.#endFaults())
@@ -369,6 +376,26 @@ class World implements Stage {
     const machine = new Machine('services', '10.0.3.8', network, chance)
     const services = new RemoteActions({ machine, gateways: cluster.addresses, judges, random: chance, tm: apps[2]! })
     services.loop().catch((error) => this.#fail(error))
+  }
+
+  #beginOutage(): void {
+    const { judges, cluster, network, apps, trace } = this
+    const { growing, operated, large } = this.#situation
+    const chance = random(-16 * this.#options.seed - 1)
+    const operator = new Repairs({ cluster, homes: cluster.homes, judges, random: chance, trace })
+    // An RM that never answers would miss the deadline.
+    if (this.#hasDeadline) for (const app of apps) app.reliable = true
+    const outage = new Outage({
+      machine: new Machine('shop', '10.0.3.7', network, chance),
+      gateways: cluster.addresses,
+      judges,
+      random: chance,
+      tm: apps[1]!,
+      isUndisturbed: judges.isCalm && !growing && !operated && !large && !this.#options.released,
+      hasDeadline: this.#hasDeadline,
+      act: (action) => operator.request(action)
+    })
+    outage.run().catch((error) => this.#fail(error))
   }
 
   #scheduleFaults(end: number): void {

@@ -40,14 +40,14 @@ export function* detailOf(view: LeaderView, session: Session, end: End | null): 
     rows += detail.rows.length
     if (budget.spend(10, branch.lockKey.length)) yield
   }
-  const { pass, heapIndex, at, blockedBy, origin } = session
+  const { pass, heapIndex, at, backoff, blockedBy, origin } = session
   const isWaiting = !end && !pass && heapIndex >= 0 && directionOf(session) !== undefined
   const detail: TransactionDetail = {
     ...summaryOf(session, end),
     trace: traceIdIn(origin),
     branchList,
     events: eventsOf(view, session, branches, end),
-    nextAttempt: isWaiting ? at : null,
+    nextAttempt: isWaiting ? (backoff?.nextAttempt ?? at) : null,
     missing: [...(blockedBy ?? [])].slice(0, MAX_MISSING).map((resource) => cut(shownResource(resource))),
     ...(!end && view.state.hold.covers(session.xid) && { onHold: true }),
     actions: end ? [] : possibleActions(session, view.state)

@@ -16,7 +16,7 @@ export const HOLDING_BYTES = 250
 export const TABLE_BYTES = 150
 export const ROW_BYTES = 180
 
-/** What a leader adds while phase two does not succeed: the pass, the calls, and the notes for people. */
+/** What a leader adds while phase two does not succeed: the pass or the backoff, the calls, and the notes for people. */
 export function phaseTwoBytes(sessions: number, branches: number): number {
   return 450 * sessions + 420 * branches
 }

@@ -21,7 +21,7 @@ export interface Pass {
    * False for a first pass, whose failure changes the status and is reported to the TM. True for later passes, and for
    * those that run in the background from the start.
    */
-  readonly retrying: boolean
+  retrying: boolean
   /**
    * The commit or rollback that waits for the end of the pass, with its retries: any of their connections may be gone.
    */
@@ -38,6 +38,18 @@ export interface Pass {
   called: boolean
   /** When the first of the branches that were skipped may be called (Unix ms); see Calls.restsUntil. */
   restsUntil: number
+  /** The calls that have failed; null if none has. */
+  failed: BranchCall[] | null
+  /** An RM has only said "not yet". */
+  isPostponed: boolean
+}
+
+/** A transaction waits longer than `retryPeriod` for its next pass: see step/backoff.ts. */
+export interface Backoff {
+  /** When that pass begins at the latest (Unix ms). */
+  readonly nextAttempt: number
+  /** Nothing wakes the transaction any more. Its timer stays as it is. */
+  end(): void
 }
 
 /**
@@ -235,6 +247,8 @@ export class Session implements Timed {
   heapIndex = -1
   /** The current pass of phase two. */
   pass: Pass | null = null
+  /** Only between two passes, while the timer is set. */
+  backoff: Backoff | null = null
   /** This leader has called an RM for phase two. It is reset when an operator lets phase two go on. */
   isTried = false
   /** The phase-two call of a saga, which is called as a whole. */
@@ -337,6 +351,7 @@ export class Session implements Timed {
     this.at = 0
     this.heapIndex = -1
     this.pass = null
+    this.backoff = null
     this.isTried = false
     this.unlock = null
     this.call = null

@@ -9,9 +9,10 @@ import { isLost, isXa, needsNoCommit, needsNoRollback } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { decisionOf, directionOf, endStatus, isPaused, PAUSED, rollbackRetryStatus } from '../step/direction.ts'
 import { logLastAnswer } from '../step/logged-notes.ts'
+import { keeps } from '../step/rules.ts'
 import { end, replyToWaiting } from '../transactions/pass.ts'
 import { finishBranch, hasXaRound, startPass } from '../transactions/phase-two.ts'
-import { isSaga } from '../transactions/saga.ts'
+import { engineOf, isSaga } from '../transactions/saga.ts'
 import { rollBackUnasked } from '../transactions/tm.ts'
 import { declare, pauseUndecided } from './hold.ts'
 import type { Change } from './plan.ts'
@@ -99,6 +100,9 @@ function goOn(f: Context, session: Session, done: Branch | null): Change {
       session.isTried = false
       for (const branch of branches) if (isLost(branch)) branch.xa = undefined
       startPass(f, session, { kind, retrying: true, waiting: [] }, 'confirmed')
+      // The operator has probably repaired a resource, for which other transactions wait too.
+      const resourceIds = ofSaga ? [engineOf(session)] : branches.map(({ resourceId }) => resourceId)
+      if (keeps(f, 'operator-wakes')) f.calls.backoffs.wake(resourceIds)
     }
   }
 }

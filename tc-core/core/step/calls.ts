@@ -32,6 +32,7 @@ import { type Branch, Call, type Direction, type Pass, type Session } from '../m
 import type { MemoryBudget } from '../model/memory-budget.ts'
 import type { Release } from '../model/release.ts'
 import type { Due, Timers } from '../model/timers.ts'
+import { Backoffs } from './backoff.ts'
 import type { Outputs } from './outputs.ts'
 import { Retried } from './retried.ts'
 import type { Settings } from './settings.ts'
@@ -52,7 +53,7 @@ interface Caller {
   readonly now: number
   readonly out: Outputs
   readonly memory: MemoryBudget
-  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits' | 'failingFragments'>
+  readonly settings: Pick<Settings, 'rpcTcRequestTimeout' | 'limits' | 'failingFragments' | 'retryPeriod' | 'without'>
   readonly timers: Pick<Timers<Call | Session | Due>, 'set' | 'remove'>
 }
 
@@ -73,6 +74,7 @@ export class Calls {
   /** Sessions whose last pass found no connected RM, by resource. */
   readonly #blocked = new Map<string, Set<Session>>()
   readonly retried: Retried
+  readonly backoffs: Backoffs
   #lastId = 0
   /** Calls that wait in a queue or are in flight. */
   size = 0
@@ -80,6 +82,7 @@ export class Calls {
   constructor(f: Caller) {
     this.#f = f
     this.retried = new Retried(f)
+    this.backoffs = new Backoffs(f)
   }
 
   /** Backpressure: whether these RMs may get new work, or their backlog is too large. */
@@ -106,6 +109,7 @@ export class Calls {
 
   /** Stops counting the transaction as backlog. It now waits for an operator, so its services cannot catch up on it. */
   stopRetries(session: Session): void {
+    session.backoff?.end()
     for (const called of [session, ...session.branches]) {
       this.retried.delete(called)
       const { call } = called
@@ -223,7 +227,10 @@ export class Calls {
 
   /** The RM has answered: the call is over, however late that is. Returns whether a pass waits for the answer. */
   finish(call: Call, isDone: boolean): boolean {
-    if (isDone) this.retried.succeeded(call.session, call.branch ?? call.session)
+    if (isDone) {
+      this.retried.succeeded(call.session, call.branch ?? call.session)
+      this.backoffs.succeeded(call.request)
+    }
     this.#remove(call)
     return this.#leave(call, isDone)
   }
@@ -337,6 +344,7 @@ export class Calls {
 
   /** Drops everything about a session that has ended. */
   forget(session: Session): void {
+    session.backoff?.end()
     this.drop(session)
     for (const branch of session.branches) this.drop(branch)
     for (const resourceId of session.blockedBy ?? []) {

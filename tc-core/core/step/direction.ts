@@ -3,6 +3,9 @@ import { BranchStatus, BranchType, GlobalStatus } from '../../wire/messages/code
 import type { Branch, Direction, Session } from '../model/global-session.ts'
 import { mustNotCommit } from '../model/modes.ts'
 import type { Context } from './context.ts'
+import { keeps } from './rules.ts'
+
+const LAST_TRY_MARGIN_MS = 1_000
 
 /** The statuses in which phase two is in progress, and its direction. */
 const DIRECTION: Readonly<Record<number, Direction | undefined>> = {
@@ -96,6 +99,12 @@ export function retryDeadline(f: Context, session: Session): number {
   const max = directionOf(session) === 'commit' ? maxCommitRetryTimeout : maxRollbackRetryTimeout
   if (max < 0 || !session.isTried || session.status === GlobalStatus.AsyncCommitting) return Number.POSITIVE_INFINITY
   return session.beginTime + max
+}
+
+/** When the last try before `retryDeadline` is due (Unix ms). It leaves time for a timer that fires late. */
+export function lastTryAt(f: Context, session: Session): number {
+  if (!keeps(f, 'last-try')) return Number.POSITIVE_INFINITY
+  return retryDeadline(f, session) - Math.max(f.settings.retryPeriod, LAST_TRY_MARGIN_MS)
 }
 
 /** The final status of a transaction when all its branches are done. */

@@ -37,6 +37,9 @@ interface Failing {
   /** The number of failing branches. A saga counts as one. */
   branches: number
   retries: number
+  /** The passes in which a call has failed. An answer that only says "not yet" is no such failure. */
+  failedPasses: number
+  hadLastTry: boolean
 }
 
 /** Participants over plain HTTP share one application id, so their service is identified by the resource. */
@@ -122,13 +125,31 @@ export class Retried {
     if (failing) failing.retries = FREE_RETRIES
   }
 
-  /** Whether the transaction, whose timer has fired, may be retried now. See RetryBudget. */
-  hasTurn(session: Session): boolean {
+  /** Returns how many passes of the transaction have failed with this one; 0 if it was not counted for lack of memory. */
+  countFailedPass(session: Session): number {
+    const failing = this.#transactions.get(session)
+    return failing ? ++failing.failedPasses : 0
+  }
+
+  /**
+   * Whether the transaction, whose timer has fired, may be retried now. See RetryBudget.
+   * @param lastTryAt from then on (Unix ms), one retry needs no turn
+   */
+  hasTurn(session: Session, lastTryAt = Number.POSITIVE_INFINITY): boolean {
     const failing = this.#transactions.get(session)
     if (!failing || ++failing.retries <= FREE_RETRIES) return true
+    const { now, timers } = this.#f
+    const { service, resourceId, hadLastTry } = failing
+    if (now >= lastTryAt && !hadLastTry) {
+      failing.hadLastTry = true
+      service.budget.forget(session, resourceId)
+      return true
+    }
     let tokens = 0
     for (const called of [session, ...session.branches]) if (this.has(called)) tokens += tokensOf(called)
-    return failing.service.budget.admits(session, failing.resourceId, tokens)
+    if (service.budget.admits(session, resourceId, tokens)) return true
+    if (session.at > lastTryAt && !hadLastTry) timers.set(session, lastTryAt)
+    return false
   }
 
   /** The services with so many failing branches that operators must know. */
@@ -142,8 +163,15 @@ export class Retried {
     let failing = this.#transactions.get(session)
     if (failing?.service.name !== name || failing.resourceId !== resourceId) {
       const before = failing
-      const { bytes, branches, retries } = before ?? { bytes: heldBytes(session), branches: 0, retries: 0 }
-      failing = { service: this.#serviceNamed(name), resourceId, bytes, branches, retries }
+      const counts = before ?? {
+        bytes: heldBytes(session),
+        branches: 0,
+        retries: 0,
+        failedPasses: 0,
+        hadLastTry: false
+      }
+      const { bytes, branches, retries, failedPasses, hadLastTry } = counts
+      failing = { service: this.#serviceNamed(name), resourceId, bytes, branches, retries, failedPasses, hadLastTry }
       this.#transactions.set(session, failing)
       this.#count(failing, 1)
       if (before) this.#leave(session, before)

@@ -57,6 +57,24 @@ export const PHASE_TWO_RULES = {
   'same-provider': 'the branch of a remote action waits for the provider that was known at its registration'
 } as const
 
+/** Rules by which the outage of one service stays there: see backoff.ts and transactions/passing.ts. */
+export const OUTAGE_RULES = {
+  'backs-off': 'a transaction whose calls keep failing is retried less and less often',
+  probe: 'a failing resource still gets one call each retry period',
+  'success-wakes': 'a success at a resource wakes the transactions that back off from it',
+  'rm-wakes': 'so does an RM that registers the resource',
+  'operator-wakes': 'so does an operator who retries one of them',
+  'never-sooner': 'waking begins no pass sooner than one retry period after the last',
+  'not-yet': 'a transaction does not back off from an RM that only says "not yet"',
+  'last-try': 'a transaction that backs off gets a last try before its deadline',
+  'actions-pass':
+    'in a rollback, a TCC action of our client passes an external saga step whose compensation has failed',
+  'only-actions-pass': 'no other branch passes such a step',
+  'only-steps-are-passed': 'such an action passes no other branch',
+  'nested-stays': 'an action does not pass a step that may be nested in it',
+  'failed-only': 'an action does not pass a step whose RM only says "not yet"'
+} as const
+
 /** Rules by which a restored coordinator undoes nothing by itself: see transactions/hold.ts. */
 export const HOLD_RULES = {
   'hold-refuses': 'on hold, no transaction begins or changes, no row is granted, and no service hears an outcome',
@@ -73,6 +91,7 @@ export type Rule =
   | keyof typeof QUEUE_RULES
   | keyof typeof REPEAT_RULES
   | keyof typeof PHASE_TWO_RULES
+  | keyof typeof OUTAGE_RULES
   | keyof typeof HOLD_RULES
 
 /** Whether a rule is kept. Always true, except in the test that breaks it. */

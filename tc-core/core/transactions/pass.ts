@@ -7,9 +7,11 @@ import type { Branch, Pass, Session } from '../model/global-session.ts'
 import { note } from '../model/notes.ts'
 import type { Release } from '../model/release.ts'
 import { status as statusOf } from '../step/answers.ts'
+import { delayAfter } from '../step/backoff.ts'
 import type { Context } from '../step/context.ts'
-import { directionOf, isPaused, PAUSED, retryDeadline } from '../step/direction.ts'
+import { directionOf, isPaused, lastTryAt, PAUSED, retryDeadline } from '../step/direction.ts'
 import { logFailure } from '../step/logged-notes.ts'
+import { keeps } from '../step/rules.ts'
 
 export type PassOptions = Pick<Pass, 'kind' | 'retrying' | 'waiting'>
 
@@ -23,7 +25,9 @@ export function newPass({ kind, retrying, waiting }: PassOptions): Pass {
     cursor: 0,
     outstanding: 0,
     called: false,
-    restsUntil: Number.POSITIVE_INFINITY
+    restsUntil: Number.POSITIVE_INFINITY,
+    failed: null,
+    isPostponed: false
   }
 }
 
@@ -49,6 +53,7 @@ export function retryStatus(f: Context, session: Session, pass: Pass, status: nu
 export function retryLater(f: Context, session: Session): void {
   const { pass } = session
   let at = f.now + f.settings.retryPeriod
+  session.backoff?.end()
   if (pass) {
     replyToWaiting(f, pass, session.status, 'confirmed')
     session.pass = null
@@ -56,6 +61,10 @@ export function retryLater(f: Context, session: Session): void {
     // may be called.
     if (!pass.called && pass.restsUntil < Number.POSITIVE_INFINITY) {
       at = Math.max(at, Math.min(pass.restsUntil, retryDeadline(f, session) + 1))
+    } else if (pass.failed && !pass.isPostponed && keeps(f, 'backs-off')) {
+      const delay = delayAfter(f.calls.retried.countFailedPass(session), session, f.settings.retryPeriod)
+      const later = Math.min(f.now + delay, lastTryAt(f, session))
+      if (later > at) return f.calls.backoffs.begin(session, pass.failed, later)
     }
   }
   f.timers.set(session, at)
