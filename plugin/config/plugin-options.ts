@@ -279,8 +279,9 @@ export type PluginOptions = {
    */
   traceSlow?: Duration
   /**
-   * Delay in ms before the coordinator retries a failed call to commit or roll back a branch. Allowed: a whole number
-   * of ms, 10 or more. Default: `1000`.
+   * Delay in ms before the coordinator retries a failed call to commit or roll back a branch. After ten retries the
+   * delay grows up to 30 s, but each failing resource still gets a call this often. Allowed: a whole number of ms, 10
+   * or more. Default: `1000`.
    */
   retryPeriod?: Duration
   /**

@@ -1,11 +1,14 @@
 // Decides which callbacks go to a participant now. The coordinator repeats each one every second, and does not count
-// the attempts.
+// the attempts. Ours does not back off either, because a gateway answers "not yet" for a participant.
 import { RecentMap } from '../../tc-core/base/collections.ts'
 import type { Clock } from '../../tc-core/base/runtime.ts'
 import { backoff } from '../../tc-core/base/timing.ts'
 
-/** `failed`: this callback did not succeed. `down`: the participant does not seem to work at all. */
-export type Attempt = 'ended' | 'failed' | 'down'
+/**
+ * `postponed`: the participant is still at work on this callback. `failed`: the callback did not succeed. `down`: the
+ * participant does not seem to work at all.
+ */
+export type Attempt = 'ended' | 'postponed' | 'failed' | 'down'
 
 /** The most callbacks in flight to one participant. */
 export const MAX_RUNNING = 100
@@ -27,11 +30,16 @@ interface Failures {
   readonly until: number
 }
 
+interface CallbackFailures extends Failures {
+  /** A repair after this many ends the pause. Infinite if the callback was only postponed. */
+  readonly repairs: number
+}
+
 const NONE: Failures = { count: 0, until: 0 }
 
 export class Pacing {
   readonly #clock: Pick<Clock, 'steady'>
-  #callbacks = new RecentMap<string, Failures>(REMEMBERED)
+  #callbacks = new RecentMap<string, CallbackFailures>(REMEMBERED)
   #down = NONE
   /**
    * The callbacks that have been tried ("had their turn") while the participant is down. Untried ones go first, so that
@@ -39,6 +47,8 @@ export class Pacing {
    */
   readonly #hadTurn = new Set<string>()
   #running = 0
+  /** How often a callback has succeeded after a failure. */
+  #repairs = 0
 
   constructor(clock: Pick<Clock, 'steady'>) {
     this.#clock = clock
@@ -46,7 +56,8 @@ export class Pacing {
 
   /** Whether the callback may be sent now. If so, the caller must call `end` afterwards. */
   begin(id: string): boolean {
-    const until = Math.max(this.#down.until, this.#callbacks.get(id)?.until ?? 0)
+    const own = this.#callbacks.get(id)
+    const until = Math.max(this.#down.until, own && own.repairs >= this.#repairs ? own.until : 0)
     const isDown = this.#down.count >= DOWN_AFTER
     if (this.#clock.steady() < until || this.#running >= (isDown ? 1 : MAX_RUNNING)) return false
     if (isDown && !this.#takeTurn(id)) return false
@@ -65,10 +76,12 @@ export class Pacing {
   end(id: string, attempt: Attempt): void {
     this.#running--
     const now = this.#clock.steady()
+    const before = this.#callbacks.get(id)
     if (attempt !== 'ended') {
-      const count = (this.#callbacks.get(id)?.count ?? 0) + 1
-      this.#callbacks.set(id, { count, until: now + backoff(count - 1, FIRST_PAUSE_MS, MAX_CALLBACK_PAUSE_MS) })
-    }
+      const count = (before?.count ?? 0) + 1
+      const until = now + backoff(count - 1, FIRST_PAUSE_MS, MAX_CALLBACK_PAUSE_MS)
+      this.#callbacks.set(id, { count, until, repairs: attempt === 'postponed' ? Infinity : this.#repairs })
+    } else if (this.#down.count > 0 || Number.isFinite(before?.repairs)) this.#repairs++
     if (attempt !== 'down') this.#down = NONE
     // Callbacks that were under way together count as one failure once the pause has begun.
     else if (now >= this.#down.until) {

@@ -84,6 +84,7 @@ export class Participant implements Resource {
       if (status === 409) return this.#needsOperator(about, 'it answered 409')
       attempt = DOWN.includes(status) ? 'down' : 'failed'
       if (status !== 202) return this.#again(about, `it answered ${status}`)
+      attempt = 'postponed'
       this.#reasons.set(about.branchId, 'it answered 202, so it is still at work')
       return 'again'
     } catch (error) {

@@ -492,7 +492,7 @@ const TABLE = [
     DEFAULT_POLICY.retryPeriod,
     10,
     MAX,
-    'Delay in ms before the coordinator retries a failed call to commit or roll back a branch.',
+    'Delay in ms before the coordinator retries a failed call to commit or roll back a branch. After ten retries the delay grows up to 30 s, but each failing resource still gets a call this often.',
     CORE,
     'ms'
   ),

@@ -110,6 +110,24 @@ test('a callback that fails is repeated with growing pauses, up to 30 s', (t) =>
   t.deepEqual(offer(100, ['a'], () => 'failed').map(parseFloat), [0, 1, 2, 4, 8, 16, 32, 62, 92])
 })
 
+test('a success after a failure ends the pauses of the failed callbacks, but not of those that are postponed', (t) => {
+  const clock = new TestClock()
+  const pacing = new Pacing(clock)
+  const attempt = (id: string, how: Attempt) => t.true(pacing.begin(id)) && pacing.end(id, how)
+  for (const id of ['slow', 'packing']) attempt(id, 'postponed')
+  attempt('first', 'failed')
+  clock.skip(1_000)
+  for (const id of ['a', 'a', 'b', 'b']) attempt(id, 'failed')
+  attempt('packing', 'postponed')
+  for (const id of ['new', 'slow']) attempt(id, 'ended')
+  t.false(pacing.begin('a'))
+  attempt('first', 'ended')
+  t.deepEqual(
+    ['a', 'b', 'packing'].map((id) => pacing.begin(id)),
+    [true, true, false]
+  )
+})
+
 test('a participant that is down gets one callback at a time, and all of them when it is back', (t) => {
   const ids = Array.from({ length: 50 }, (_, i) => `id${i}`)
   const seconds = offer(60, ids, (_id, second) => (second < 30 ? 'down' : 'ended')).map(parseFloat)
