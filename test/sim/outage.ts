@@ -90,7 +90,13 @@ export class Outage {
     await machine.sleep(GROWN_MS)
     if (this.#isTimed) this.#judgeBackoff()
     await this.#expectCalls('a new connection', () => this.#connect())
-    if (this.#isTimed) await this.#expectCalls("an operator's retry", () => this.#retrySome())
+    if (this.#isTimed)
+      await this.#expectCalls(
+        "an operator's retry",
+        () => this.#retrySome(),
+        2,
+        () => this.#besideRetried()
+      )
     if (hasDeadline) {
       await machine.sleep(orderedAt + DEADLINE_MS - 1_000 - machine.time.now)
       await this.#expectCalls('its last try is due', () => {})
@@ -208,13 +214,24 @@ export class Outage {
     }
   }
 
+  /** The refunds of the fragments in which an operator's retry was carried out. A leader may refuse the request. */
+  #besideRetried(): Branch[] {
+    const acted = new Set(this.#options.judges.acted)
+    return [...this.#refundsByFragment()].filter((refunds) => refunds.some(({ xid }) => acted.has(xid))).flat()
+  }
+
   /** After the event, every refund must be tried within so many periods. */
-  async #expectCalls(event: string, cause: () => unknown, periods = 2): Promise<void> {
+  async #expectCalls(
+    event: string,
+    cause: () => unknown,
+    periods = 2,
+    refunds = () => this.#of('refund')
+  ): Promise<void> {
     const { machine } = this.#options
     const since = machine.time.now
     cause()
     await machine.sleep(periods * PERIOD_MS + SLACK_MS)
-    const late = this.#isTimed && this.#of('refund').find(({ calls }) => !calls.some((at) => at >= since))
+    const late = this.#isTimed && refunds().find(({ calls }) => !calls.some((at) => at >= since))
     if (late) throw new Breach(`${late.xid}: ${late.name} is not called soon after ${event}`)
   }
 }

@@ -123,6 +123,7 @@ export class Repairs {
         this.counts[action.action] = (this.counts[action.action] ?? 0) + 1
       },
       refuse: (reason) => {
+        trace(`the operator's ${what} is refused: ${reason}`)
         if (reason === 'unavailable') refused()
       }
     }
