@@ -1,6 +1,7 @@
 // The input of an action on its way to phase two: the coordinator keeps it as JSON, in the application data of the
 // branch.
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
+import type { BranchRole } from '../../../tc-core/wire/branch-roles.ts'
 import { SeataError } from '../common/errors.ts'
 
 /** The size of application data that our coordinator and Java's both accept by default. */
@@ -66,6 +67,8 @@ export interface Progress {
   readonly mayHaveRun?: true | undefined
   /** The caller of phase one got an error. */
   readonly failed?: boolean | undefined
+  /** Whether a rollback may take the branch out of the reverse order. */
+  readonly role?: BranchRole | undefined
 }
 
 /**

@@ -1,5 +1,6 @@
 // One TCC action: registers its branches, runs their phase one, and serves their phase two.
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
+import type { BranchRole } from '../../../tc-core/wire/branch-roles.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
 import { hasCode, invalidOption, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
@@ -22,7 +23,8 @@ export interface Handlers {
   repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
   /** Then only the JSON of the input counts, and the caller may change its object in any way. */
   readonly hasEmptyPrepare?: boolean
-  readonly hasEmptyCommit?: boolean
+  /** A saga step, whose commit does nothing. */
+  readonly isStep?: boolean
   /**
    * The caller rolls back unless `prepare` succeeds, and `rollback` may be repeated or run without it. So a launcher
    * need not report that the fence has a row.
@@ -94,10 +96,8 @@ export class TccAction implements Resource {
     // A launcher knows now that it will not commit after a failure of such a branch. Another caller may tolerate one.
     const progress = (handlers.isPrecondition || isExternal) && transaction.isLauncher ? { required: true } : {}
     const mayHaveRun = (isExternal && !transaction.isLauncher) || undefined
-    const branch = await this.#register(
-      transaction,
-      (fence && withProgress(encoded, { fenced: false, mayHaveRun, ...progress })) ?? encoded
-    )
+    const known = { role: this.#roleIn(transaction, true), ...(fence && { fenced: false, mayHaveRun, ...progress }) }
+    const branch = await this.#register(transaction, withProgress(encoded, known) ?? encoded)
     const attempt: Attempt = {
       transaction,
       branch,
@@ -113,7 +113,7 @@ export class TccAction implements Resource {
       const result = await this.#prepare(attempt, inputAtCall)
       // A precondition alone is no work: the route gives it up itself.
       if (!handlers.isPrecondition) transaction.noteBranch(() => this.#report(attempt, { failed: true }))
-      if (handlers.hasEmptyCommit) fence?.noteStep(branch)
+      if (handlers.isStep) fence?.noteStep(branch)
       return result
     } catch (error) {
       await this.#preventCommit(attempt, error)
@@ -131,6 +131,18 @@ export class TccAction implements Resource {
 
   rollback(branch: Branch, _traceparent?: string, explain?: Explain): Promise<PhaseTwoResult> {
     return this.#finish('rollback', branch, explain)
+  }
+
+  /**
+   * An idempotency key has no role, because it must be freed last. A called service cannot know whether an action has
+   * called it.
+   * @param mayHaveNested false once phase one has ended without nested work
+   */
+  #roleIn({ isLauncher }: ManagedTransaction, mayHaveNested: boolean): BranchRole | undefined {
+    const { handlers, isExternal, nested, transactions } = this.#parts
+    if (handlers.isPrecondition || (handlers.isStep && !isExternal)) return undefined
+    if (handlers.isStep) return isLauncher && !transactions.place().isInPhaseOne ? 'step' : 'innerStep'
+    return mayHaveNested && nested === 'join' && !handlers.hasEmptyPrepare ? 'outerAction' : 'action'
   }
 
   async #register(transaction: ManagedTransaction, applicationData: string): Promise<Branch> {
@@ -159,7 +171,9 @@ export class TccAction implements Resource {
       if (transaction.signal.aborted) transaction.assertOpen()
     }
     const result = await (isExternal ? fence.prepareExternal(branch, run, onRow) : fence.prepare(branch, run))
-    if (!attempt.progress.required) await this.#report(attempt, { fenced: true, required: isExternal || undefined })
+    const role = this.#roleIn(transaction, attempt.hasNested)
+    if (!attempt.progress.required)
+      await this.#report(attempt, { role, fenced: true, required: isExternal || undefined })
     return result
   }
 
@@ -297,7 +311,7 @@ export class TccAction implements Resource {
     if (failed) return this.#rollback(branch)
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
-    if (handlers.repeatableCommit || handlers.hasEmptyCommit) {
+    if (handlers.repeatableCommit || handlers.isStep) {
       const work = handlers.repeatableCommit?.(inputOf(branch), contextOf(branch, undefined))
       if (await fence.markCommitted(branch, work)) return 'done'
     } else if (isExternal && (await fence.finishExternal(branch, 'commit', commit))) return 'done'

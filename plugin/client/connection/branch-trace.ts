@@ -23,6 +23,8 @@ import type { PhaseTwoResult } from './resource.ts'
 /** How one call of a handler has ended. */
 export interface Attempt {
   readonly result: PhaseTwoResult
+  /** The resource has answered `again`, and has not thrown. */
+  readonly isNotYet?: boolean
   /** See BranchStatus. */
   readonly status: number
   readonly why: unknown

@@ -7,6 +7,7 @@ import type { AnyMessage, MessageOf } from '../../../tc-core/base/schema.ts'
 import { parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 import { BranchStatus, ResultCode } from '../../../tc-core/wire/messages/codes.ts'
 import { BranchCommit, BranchRollback } from '../../../tc-core/wire/messages/index.ts'
+import { NOT_YET } from '../../../tc-core/wire/own-client.ts'
 import type { Outcome } from '../common/errors.ts'
 import type { Settings } from '../common/options.ts'
 import { messageOf } from '../common/reasons.ts'
@@ -72,14 +73,14 @@ export class PhaseTwo {
     const earlier = this.#running.get(key)
     if (earlier) {
       // The coordinator has given up the earlier call, so the result goes to this one.
-      answer(earlier, call, 'again', 'its handler is still running')
+      answer(earlier, call, 'again', `${NOT_YET}its handler is still running`)
       Object.assign(earlier, caller)
     } else if (!resource?.branchTypes.includes(call.branchType)) {
       this.#log('error', about(call), 'phase two is postponed, because this process has no such resource')
       answer(caller, call, 'again', 'this process has no such resource')
     } else if (this.#running.size >= this.#settings.maxPhaseTwo) {
       this.#log('warn', about(call), 'phase two is postponed, because too many handlers are running (maxPhaseTwo)')
-      answer(caller, call, 'again', 'too many handlers are running (maxPhaseTwo)')
+      answer(caller, call, 'again', `${NOT_YET}too many handlers are running (maxPhaseTwo)`)
     } else {
       this.#running.set(key, caller)
       void this.#outside(() => this.#run(resource, call, key))
@@ -102,10 +103,13 @@ export class PhaseTwo {
   async #run(resource: Resource, call: Call, key: string): Promise<void> {
     const handle = (traceparent: string) => this.#handle(resource, call, traceparent)
     const trace = this.#traces.get(call.branchId)
-    const { result, why } = await (trace?.run(`seata.client.${directionOf(call)}`, attributesOf(call), handle) ??
-      handle(''))
+    const { result, why, isNotYet } = await (trace?.run(
+      `seata.client.${directionOf(call)}`,
+      attributesOf(call),
+      handle
+    ) ?? handle(''))
     if (trace && result !== 'again') this.#traces.delete(call.branchId)
-    answer(this.#running.get(key)!, call, result, result === 'done' ? '' : messageOf(why))
+    answer(this.#running.get(key)!, call, result, result === 'done' ? '' : (isNotYet ? NOT_YET : '') + messageOf(why))
     this.#running.delete(key)
   }
 
@@ -113,13 +117,15 @@ export class PhaseTwo {
     const direction = directionOf(call)
     let result: PhaseTwoResult = 'again'
     let why: unknown
+    let isNotYet = false
     try {
       result = await resource[direction](call, traceparent, (given) => (why = given))
+      isNotYet = result === 'again'
     } catch (err) {
       why = err
       this.#log('warn', { ...about(call), err }, `the ${direction} of a branch failed, and will be repeated`)
     }
-    return { result, status: STATUSES[direction][result], why }
+    return { result, status: STATUSES[direction][result], why, isNotYet }
   }
 
   /** Resolves as soon as no handler is running. */

@@ -10,15 +10,18 @@ export interface Branch {
   readonly applicationData: string
 }
 
-/** `again`: the coordinator repeats the call. `needsOperator`: it stops, and the transaction waits for a person. */
+/**
+ * `again`: not yet, so the coordinator repeats the call without backing off. `needsOperator`: it stops, and the
+ * transaction waits for a person.
+ */
 export type PhaseTwoResult = 'done' | 'again' | 'needsOperator'
 
 /** Takes the error or text that tells operators why the result is not `done`. */
 export type Explain = (why: unknown) => void
 
 /**
- * The handlers run outside any transaction. One that throws is logged and answered with `again`. A call that the
- * coordinator repeats while the first still runs in this process gets the result of the first.
+ * The handlers run outside any transaction. One that throws is logged, and repeated with growing delays. A call that
+ * the coordinator repeats while the first still runs in this process gets the result of the first.
  */
 export interface Resource {
   /** Unique in a client, without commas. */

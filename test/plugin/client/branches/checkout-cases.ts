@@ -182,6 +182,40 @@ databaseTest('a missing outbox stops the start, and names its SQL', async (t, da
   await t.throwsAsync(async () => void (await app.ready()), { message: /fence-sql \w+ --all/ })
 })
 
+databaseTest('a failing refund in joined work keeps the key, but no reservation', async (t, database) => {
+  const { app, seata, pool, idempotency, post } = await start(t, database)
+  const provider = { refunds: 0, isDown: true }
+  const reserve = seata.tcc('reserve', {
+    fence: pool,
+    effects: 'local',
+    nested: 'join',
+    prepare() {},
+    commit() {},
+    rollback: (_input, { client }) => note(client, 'released')
+  })
+  const announce = seata.afterCommit('announce', { outbox: pool, run() {} })
+  const charge = seata.step('charge', {
+    fence: pool,
+    effects: 'external',
+    run: () => Promise.reject(new Error('declined')),
+    compensate() {
+      provider.refunds++
+      if (provider.isDown) throw new Error('the provider is down')
+    }
+  })
+  app.post('/', { config: { transaction: { idempotency } } }, async () => {
+    const { xid } = seata.current()!
+    await reserve()
+    await announce()
+    await seata.transaction({ propagation: 'notSupported' }, () => seata.join(xid, () => charge()))
+  })
+  t.is((await post('one')).statusCode, 500)
+  await eventually(() => provider.refunds >= 2)
+  t.deepEqual([await database.notes(), (await post('one')).statusCode], [['released'], 409])
+  provider.isDown = false
+  await eventually(async () => (await post('one')).statusCode === 500)
+})
+
 databaseTest(
   'a repeated request gets the first response, and a key serves one request of one caller',
   async (t, database) => {

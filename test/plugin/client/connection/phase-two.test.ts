@@ -37,6 +37,8 @@ test('every call is answered, also after an error and for an unknown resource', 
   )
   for (const [id, message] of calls.entries()) server.rm.send(message, { id })
   t.deepEqual(Object.values(await answersAt(server.rm)), [5, 6, 7, 6, 6, 6, 6, 8, 9, 10, 9, 9, 9, 9])
+  const postponed = [...server.rm.answers].filter(([, { msg }]) => msg?.startsWith('not yet: ')).map(([id]) => id)
+  t.deepEqual(postponed, [1, 8], 'only "again" keeps the coordinator from backing off')
   t.is(client.lines.find(({ text }) => /commit of a branch failed/.test(text))!.fields!.err.message, 'broken')
 })
 
