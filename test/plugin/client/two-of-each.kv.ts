@@ -26,7 +26,7 @@ xaTest(
         })
       )
       t.is(answers.before, 'old rows')
-      t.regex(answers.after, /XA hides what that has written/)
+      t.regex(answers.after, /XA hides what an earlier call of that transaction has written/)
     }
   },
   'postgres'

@@ -77,7 +77,7 @@ function* inRequest(exchange: Exchange, plain: Seen, { attempts }: Seen): Iterab
   }
   const [theirs, ours] = [plain.attempts[0], attempts[0]]
   if (!theirs || !ours) return
-  const added = ['tx_xid', 'seata-xid', 'seata-work', 'seata-withheld']
+  const added = ['tx_xid', 'seata-xid', 'seata-work', 'seata-branches', 'seata-withheld']
   if (carriesXid(exchange) && exchange.setup.hasCommitIf) added.push('accept-encoding')
   if (carriesXid(exchange) && exchange.kind === 'expect') added.push('seata-forward')
   for (const name of differing(theirs.headers, ours.headers, added)) yield `the service gets another ${name}`
