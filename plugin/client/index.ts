@@ -10,10 +10,12 @@ export type {
   AfterCommitDefinition,
   BranchContext,
   ClientOf,
+  DelayOptions,
   MessageContext,
   PendingMessage,
   PrepareContext,
   RollbackContext,
+  SendOptions,
   StepDefinition,
   TccDefinition
 } from './branches/definitions.ts'

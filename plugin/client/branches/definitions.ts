@@ -113,6 +113,7 @@ export interface Action<Input, Result> {
 export interface MessageContext {
   /** The same in each attempt. Receivers can use it to drop duplicates. */
   readonly key: string
+  /** For a message from `send`, that of the handler that has called it, or else an empty text. */
   readonly xid: string
   /** The number of this attempt, counted from 1. */
   readonly attempt: number
@@ -137,6 +138,7 @@ export interface AfterCommitDefinition<Input> {
 export interface PendingMessage<Input> {
   readonly key: string
   readonly input: Input
+  /** When it was stored. After a delay, when that was over. */
   readonly committedAt: Date
   readonly attempts: number
   /** The error message of the last attempt that failed. */
@@ -145,8 +147,21 @@ export interface PendingMessage<Input> {
   readonly nextAttemptAt: Date | undefined
 }
 
+export interface DelayOptions {
+  /** The message leaves no earlier than this many ms after it was stored. Default: 0. */
+  readonly delay?: number | undefined
+}
+
+export interface SendOptions extends DelayOptions {
+  /** A further message with this key is dropped, until the `retention` of the first has passed. Default: a new key. */
+  readonly key?: string | undefined
+}
+
 export interface AfterCommit<Input> extends Action<Input, void> {
-  /** The oldest 100 messages that are committed, and not sent yet. */
+  (input: Input, options: DelayOptions): Promise<void>
+  /** Stores a message now, whatever becomes of any transaction. Inside one, it rejects with SEATA_IN_TRANSACTION. */
+  send(input: Input, options?: SendOptions): Promise<void>
+  /** Up to 100 messages that are stored, and not sent yet: the oldest first, and the delayed ones last. */
   pending(): Promise<PendingMessage<Input>[]>
   /** Tries a failed message again now; without a key, all of them. */
   retry(key?: string): Promise<void>

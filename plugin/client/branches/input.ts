@@ -34,12 +34,13 @@ export type AfterJson<T> = unknown extends T
               }
 
 /** The envelope is that of Java's client. Throws SEATA_INPUT_INVALID. */
-export function encodeInput(action: string, input: unknown, xid: string): string {
-  return encode(`the input of ${action}`, { actionContext: { actionName: action, input } }, xid)
+export function encodeInput(action: string, input: unknown, xid: string | undefined, traceparent = ''): string {
+  const envelope = { actionContext: { actionName: action, input }, ...(traceparent && { traceparent }) }
+  return encode(`the input of ${action}`, envelope, xid)
 }
 
 /** Throws SEATA_INPUT_INVALID unless the value is JSON of limited size. */
-export function encode(what: string, value: object, xid: string): string {
+export function encode(what: string, value: object, xid: string | undefined): string {
   const invalid = (reason: string, cause?: unknown) =>
     new SeataError('SEATA_INPUT_INVALID', `${what} ${reason}`, { xid, cause })
   let text: string

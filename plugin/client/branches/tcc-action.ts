@@ -5,6 +5,7 @@ import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.t
 import { hasCode, invalidOption, NeedsOperator } from '../common/errors.ts'
 import type { Nested } from '../common/options.ts'
 import { Running } from '../common/running.ts'
+import { activeSpan, traceparentOf } from '../common/tracing.ts'
 import { type WriteBan, withWriteBan } from '../common/write-ban.ts'
 import type { Branch, Explain, PhaseTwoResult, Resource, Resources } from '../connection/resource.ts'
 import type { Queries, Statement } from '../databases/database.ts'
@@ -17,7 +18,7 @@ import { keepInput } from './input-copy.ts'
 /** With a fence, each handler also gets `session`, for statements on our own tables. */
 export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
-  commit(input: unknown, context: BranchContext<unknown>, session?: Queries): unknown
+  commit(input: unknown, context: BranchContext<unknown>, session?: Queries, applicationData?: string): unknown
   rollback(input: unknown, context: RollbackContext<unknown>, session?: Queries): unknown
   /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
   repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
@@ -25,6 +26,8 @@ export interface Handlers {
   readonly hasEmptyPrepare?: boolean
   /** A saga step, whose commit does nothing. */
   readonly isStep?: boolean
+  /** The application data gets the field `traceparent`, for work that follows the commit. */
+  readonly keepsTrace?: boolean
   /**
    * The caller rolls back unless `prepare` succeeds, and `rollback` may be repeated or run without it. So a launcher
    * need not report that the fence has a row.
@@ -88,7 +91,8 @@ export class TccAction implements Resource {
 
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
     const { fence, handlers, isExternal, transactions } = this.#parts
-    const encoded = encodeInput(this.id, input, transaction.xid)
+    const traceparent = handlers.keepsTrace ? traceparentOf(activeSpan()) : ''
+    const encoded = encodeInput(this.id, input, transaction.xid, traceparent)
     const inputAtCall = handlers.hasEmptyPrepare ? () => undefined : keepInput(this.id, input, transaction.xid, encoded)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
@@ -352,7 +356,7 @@ export class TccAction implements Resource {
         // A rollback that is repeated at once can run inside phase one of an outer action.
         return await withWriteBan(undefined, async () =>
           name === 'commit'
-            ? await handlers.commit(input, context, session)
+            ? await handlers.commit(input, context, session, branch.applicationData)
             : await handlers.rollback(input, { ...context, isSqlKept }, session)
         )
       })

@@ -12,7 +12,8 @@ import {
 } from '@opentelemetry/api'
 import { warnIfSdkIsIgnored } from '../../../tc-core/base/app-sdk.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import { formatTraceparent, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
+import { isTracedAttempt } from '../../../tc-core/base/traced-attempts.ts'
+import { formatTraceparent, isSampled, parseTraceparent } from '../../../tc-core/base/traceparent.ts'
 import { messages } from '../../../tc-core/wire/messages/index.ts'
 import { reasonOf } from './reasons.ts'
 
@@ -56,6 +57,33 @@ export function inClientSpan<T extends { readonly exception?: string }>(
     (error: unknown) => endSpan(span, {}, reasonOf(error))
   )
   return answer
+}
+
+/** Runs one attempt to send a message in the trace in which the message was made, however long ago that was. */
+export async function inMessageSpan(
+  { name, xid, traceparent, attempts }: { name: string; xid: string; traceparent: string; attempts: number },
+  attempt: () => Promise<unknown>
+): Promise<unknown> {
+  const parent = parseTraceparent(traceparent)
+  if (!parent) return attempt()
+  // Below a parent that is not sampled, the handler's own queries and calls make no spans either.
+  if (!isSampled(parent) || !isTracedAttempt(attempts))
+    return inSpan(trace.wrapSpanContext({ traceId: parent.traceId, spanId: parent.spanId, traceFlags: 0 }), attempt)
+  const attributes = { 'seata.resource.id': name, ...(xid && { 'seata.xid': xid }) }
+  const span = tracer().startSpan(
+    'seata.client.message',
+    { attributes },
+    trace.setSpanContext(context.active(), parent)
+  )
+  let errorType: string | undefined
+  try {
+    return await inSpan(span, attempt)
+  } catch (error) {
+    errorType = reasonOf(error)
+    throw error
+  } finally {
+    endSpan(span, {}, errorType)
+  }
 }
 
 export function inSpan<T>(span: Span | undefined, callback: () => T): T {

@@ -138,7 +138,7 @@ export class Call {
     const verdict = header(ROLLBACK_ONLY_HEADER)
     warnOfRefusal(this.#transaction, this.#logged.origin, verdict)
     if (verdict) this.#forbidCommit(IS_ROLLBACK_ONLY, remedyIn(verdict))
-    // Services of 1.0 and in other languages keep their work after a failure, and say only that.
+    // Services in other languages keep their work after a failure, and say only that.
     else if (status >= 400 && header(HAS_WORKED_HEADER)) this.#forbidCommit(KEEPS_WORK)
   }
 
@@ -206,7 +206,7 @@ export class Call {
   }
 }
 
-/** A service of 1.0 may relay the first header from a call of its own, and add the second for its work. */
+/** A service in another language may relay the first header from a call of its own, and add the second for its work. */
 export function leavesNothing(header: (name: string) => unknown): boolean {
   return Boolean(header(NO_WORK_HEADER)) && !header(HAS_WORKED_HEADER)
 }

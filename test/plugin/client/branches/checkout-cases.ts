@@ -141,12 +141,13 @@ databaseTest(
     const own = databaseOf((await start(t, database)).pool)
     const outbox = new Outbox(own, 'shop', 'mail')
     await outbox.add('key', 1)
-    t.deepEqual(await new Outbox(own, 'other', 'mail').lease(5, 0), [])
-    const [crashed] = await outbox.lease(5, 0)
-    const leased = (await Promise.all([1, 2, 3].map(() => outbox.lease(5, 3_600_000)))).flat()
+    const lease = async (ms: number, of = outbox) => (await of.lease(5, ms)).messages
+    t.deepEqual(await lease(0, new Outbox(own, 'other', 'mail')), [])
+    const [crashed] = await lease(0)
+    const leased = (await Promise.all([1, 2, 3].map(() => lease(3_600_000)))).flat()
     t.deepEqual(leased, [{ key: 'key', input: 1, attempts: 2 }])
     await outbox.markFailed(crashed!, 'late', 0)
-    t.deepEqual(await outbox.lease(5, 0), [])
+    t.deepEqual(await lease(0), [])
     for (const [retention, count] of [
       [30 * 86_400_000, 0],
       [-1000, 1]
@@ -162,7 +163,7 @@ databaseTest(
 databaseTest('a message from a clock that was ahead waits no longer than the longest pause', async (t, database) => {
   const outbox = new Outbox(databaseOf((await start(t, database)).pool), 'shop', 'mail')
   const shift = (ms: number) => database.sql(`UPDATE ${sqlFor(database.dialect, 'outbox').table} SET due = due + ${ms}`)
-  const due = async (lease = 1_000) => (await outbox.lease(5, lease)).map(({ key }) => key)
+  const due = async (lease = 1_000) => (await outbox.lease(5, lease)).messages.map(({ key }) => key)
   await outbox.add('new', 1)
   await outbox.add('leased', 1, 1_000)
   await shift(365 * 24 * HOUR_MS)

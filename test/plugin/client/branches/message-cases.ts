@@ -1,0 +1,191 @@
+// Messages that are stored at once, that wait for their delay, and that wake each other. branches.kv.ts runs these tests.
+import { mock } from 'node:test'
+import type { ExecutionContext } from 'ava'
+import { MAX_DELAY_MS, MAX_KEY_LENGTH } from '../../../../plugin/client/branches/messages.ts'
+import { CHORE_BATCH, Outbox } from '../../../../plugin/client/branches/outbox.ts'
+import { sqlFor } from '../../../../plugin/client/branches/tables.ts'
+import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
+import { tablesSql } from '../../../../plugin/client/index.ts'
+import { startApp } from '../../../support/app.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { createService, HOUR_MS } from '../routes/service.ts'
+import { databaseTest, type TestDatabase } from './drivers.ts'
+
+const DAY_MS = 24 * HOUR_MS
+
+async function prepare(database: TestDatabase) {
+  await database.sql(tablesSql(database.dialect).join('\n'))
+  const { table } = sqlFor(database.dialect, 'outbox')
+  const pool = database.pool()
+  const own = databaseOf(pool)
+  const outbox = new Outbox(own, 'shop', 'mail')
+  async function leaseAll(): Promise<string[]> {
+    const { messages, hasMore } = await outbox.lease(2 * CHORE_BATCH, HOUR_MS)
+    return [...messages.map(({ key }) => key), ...(hasMore ? await leaseAll() : [])].sort()
+  }
+  /** Moves all stored times, as if the clock had moved the other way. */
+  const shift = (ms: number) => database.sql(`UPDATE ${table} SET due = due + ${ms}, created = created + ${ms}`)
+  return { table, pool, own, outbox, leaseAll, shift }
+}
+
+async function start(t: ExecutionContext, database: TestDatabase) {
+  const prepared = await prepare(database)
+  const { port } = await startApp(t, { routes: 'none', retryPeriod: 10 })
+  const sent: string[] = []
+  async function service(applicationId: string) {
+    const { app } = await createService(t, `127.0.0.1:${port}`, { applicationId, pool: prepared.pool })
+    const declare = (name: string) =>
+      app.seata.afterCommit(name, {
+        run: (text: string, { xid }) => void sent.push(`${applicationId} ${name} ${text}${xid && ' +'}`)
+      })
+    return { app, seata: app.seata, mail: declare('mail'), sms: declare('sms') }
+  }
+  const arrived = (count: number) =>
+    eventually(() => sent.length >= count, 'the messages').then(() => sent.splice(0).sort())
+  return { ...prepared, service, arrived }
+}
+
+databaseTest(
+  'send drops a message with the same key, application and name, and chains repeat safely',
+  async (t, database) => {
+    const { service, arrived } = await start(t, database)
+    const [shop, other] = [await service('shop'), await service('other')]
+    let attempts = 0
+    const ship = shop.seata.afterCommit('ship', {
+      async run(order: string, { key }) {
+        await shop.mail.send(order, { key })
+        if (++attempts === 1) throw new Error('as after a crash')
+      }
+    })
+    await Promise.all([shop.app.ready(), other.app.ready()])
+    for (const message of [shop.mail, shop.sms, other.mail])
+      for (const text of ['a', 'b']) await message.send(text, { key: '1' })
+    for (const text of ['c', 'c']) await shop.mail.send(text)
+    t.deepEqual(await arrived(5), ['other mail a', 'shop mail a', 'shop mail c', 'shop mail c', 'shop sms a'])
+    await shop.seata.transaction({}, () => Promise.all(['order'].map(ship)))
+    await eventually(async () => attempts === 2 && (await shop.mail.pending()).length === 0, 'the second attempt')
+    t.deepEqual(await arrived(1), ['shop mail order +'])
+  }
+)
+
+databaseTest('send is refused inside a transaction, and so are wrong options', async (t, database) => {
+  const { app, seata, mail } = await (await start(t, database)).service('shop')
+  await app.ready()
+  await seata.transaction({}, async () => {
+    await t.throwsAsync(mail.send('a'), { code: 'SEATA_IN_TRANSACTION' })
+    for (const options of [5_000, { key: 'a' }, { delay: -1 }])
+      await t.throwsAsync(mail('a', options as never), { code: 'SEATA_OPTION_INVALID' })
+  })
+  const wrong = [
+    { key: '' },
+    { key: 1 },
+    { key: 'a'.repeat(MAX_KEY_LENGTH + 1) },
+    { delay: NaN },
+    { delay: '1' },
+    { delay: MAX_DELAY_MS + 1 },
+    { after: 1 }
+  ]
+  for (const options of wrong) await t.throwsAsync(mail.send('a', options as never), { code: 'SEATA_OPTION_INVALID' })
+  await t.throwsAsync(mail.send(1n as never), { code: 'SEATA_INPUT_INVALID' })
+  t.deepEqual(await mail.pending(), [])
+})
+
+databaseTest('a delayed message leaves after its delay, and only if its transaction commits', async (t, database) => {
+  const { service, arrived, shift } = await start(t, database)
+  const { app, seata, mail, sms } = await service('shop')
+  await app.ready()
+  await seata.transaction({}, async () => [
+    await mail('day', { delay: DAY_MS }),
+    await sms('week', { delay: 7 * DAY_MS })
+  ])
+  await t.throwsAsync(
+    seata.transaction({}, () => mail('never', { delay: 1 }).then(() => Promise.reject(new Error('refused'))))
+  )
+  await mail.send('days', { delay: 3 * DAY_MS })
+  await eventually(async () => (await mail.pending()).length + (await sms.pending()).length === 3, 'phase two')
+  for (const [days, expected] of [
+    [1, 'shop mail day +'],
+    [2, 'shop mail days'],
+    [4, 'shop sms week +']
+  ] as const) {
+    await shift(-days * DAY_MS - 1)
+    t.deepEqual(await arrived(1), [expected])
+  }
+})
+
+databaseTest(
+  'a delay of days is no wrong clock and no problem, and begins anew after a correction',
+  async (t, database) => {
+    const { outbox, leaseAll, shift } = await prepare(database)
+    await outbox.add('timer', 1, 0, { delay: 3 * DAY_MS })
+    await shift(365 * DAY_MS)
+    t.deepEqual(await leaseAll(), [])
+    await shift(-3 * DAY_MS + HOUR_MS)
+    await outbox.retry()
+    outbox.endPauses()
+    t.deepEqual([await leaseAll(), (await outbox.leftovers()).count], [[], 0])
+    await shift(-HOUR_MS - 1)
+    t.deepEqual(await leaseAll(), ['timer'])
+  }
+)
+
+databaseTest('waking reaches only the messages that pause after a failure', async (t, database) => {
+  const { outbox, leaseAll, table } = await prepare(database)
+  const fail = async (key: string, pause?: number) =>
+    outbox.markFailed((await outbox.add(key, 1, HOUR_MS))!, 'down', pause)
+  await fail('retried', 0)
+  t.deepEqual(await leaseAll(), ['retried'])
+  await fail('stopped')
+  await outbox.add('first', 1, HOUR_MS)
+  await fail('pausing', HOUR_MS / 2)
+  const copies = Array.from({ length: CHORE_BATCH }, (_, i) => `SELECT ${i} AS i`).join(' UNION ALL ')
+  const columns = 'application, name, input, created, attempts, error, due'
+  await database.sql(
+    `INSERT INTO ${table} (id, ${columns}) SELECT CONCAT(id, i), ${columns} FROM ${table}, (${copies}) AS copies WHERE id = 'pausing'`
+  )
+  t.deepEqual(await leaseAll(), [])
+  outbox.endPauses()
+  const woken = await leaseAll()
+  t.deepEqual([woken.length, woken.filter((key) => !key.startsWith('pausing'))], [CHORE_BATCH + 1, []])
+  t.is((await outbox.pending()).find(({ key }) => key === 'stopped')!.error, 'down')
+})
+
+databaseTest('a success wakes the messages of its name', async (t, database) => {
+  const { service, arrived, own } = await start(t, database)
+  for (const name of ['mail', 'sms']) {
+    const outbox = new Outbox(own, 'shop', name)
+    await outbox.markFailed((await outbox.add(`x:${name}`, 'old', 1))!, 'down', 59_000)
+  }
+  const wakings = mock.method(Outbox.prototype, 'endPauses').mock
+  t.teardown(() => wakings.restore())
+  const { app, mail } = await service('shop')
+  await app.ready()
+  await mail.send('new')
+  t.deepEqual([await arrived(2), wakings.callCount() > 0], [['shop mail new', 'shop mail old +'], true])
+})
+
+databaseTest('a lease reads none of the messages that are not due', async (t, database) => {
+  const { dialect, sql } = database
+  const { own, outbox, table } = await prepare(database)
+  await outbox.add('timer', 1, 0, { delay: DAY_MS })
+  const numbers = `(${Array.from({ length: 70 }, (_, i) => `SELECT ${i} AS i`).join(' UNION ALL ')})`
+  const columns = 'application, name, input, created, due'
+  await sql(
+    `INSERT INTO ${table} (id, ${columns}) SELECT CONCAT(a.i, '-', b.i), ${columns} FROM ${table}, ${numbers} AS a, ${numbers} AS b`
+  )
+  await sql(`ANALYZE ${dialect === 'mysql' ? 'TABLE' : ''} ${table}`)
+  const counter =
+    dialect === 'mysql'
+      ? "SHOW SESSION STATUS LIKE 'Handler_read%next'"
+      : `SELECT 1, seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables WHERE relname = 'outbox'`
+  const read = await own.transaction(async (session) => {
+    own.briefly = (work) => work(session)
+    const total = async () => (await session.query(counter)).reduce((sum, [, rows]) => sum + Number(rows), 0)
+    const before = await total()
+    outbox.endPauses()
+    await outbox.lease(16, 1_000)
+    await outbox.leftovers()
+    return (await total()) - before
+  })
+  t.true(read < 100, `${read} rows were read`)
+})
