@@ -29,6 +29,15 @@ import {
  */
 export type CallKind = 'call' | 'forward' | 'read'
 
+/** One run of `mayFail`. */
+export interface OptionalWork {
+  readonly transaction: ManagedTransaction | undefined
+  /** It has rejected, as after a timeout that aborts nothing. Nobody reads the answers that come later. */
+  isGivenUp(): boolean
+  /** Its calls that were redirected. With `fetch`, each hop is a call, and the app sees only how the last one ends. */
+  readonly redirected: Call[]
+}
+
 const IS_ROLLBACK_ONLY = 'has made the transaction rollback-only'
 const KEEPS_WORK = 'has failed after it had changed data'
 const IS_REPEATED = 'got a request again, and may have done its work twice'
@@ -51,7 +60,7 @@ export class Call {
   readonly kind: CallKind
   readonly #transaction: ManagedTransaction
   readonly #origin: string
-  readonly #mayFail: boolean
+  readonly #optional: OptionalWork | undefined
   readonly #logged: LoggedCall
   #release: (() => void) | undefined
   /** Undefined until a request has been sent or answered. Only an answer can prove that it has left no work. */
@@ -62,11 +71,12 @@ export class Call {
   readonly #named: string[] = []
 
   /** Makes the commit wait for the call. Throws SEATA_TRANSACTION_ENDED. */
-  constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, mayFail: boolean) {
+  constructor(transaction: ManagedTransaction, origin: string, kind: CallKind, optional: OptionalWork | undefined) {
+    const mayFail = optional !== undefined
     this.#release = transaction.hold()
     this.#transaction = transaction
     this.#origin = origin
-    this.#mayFail = mayFail
+    this.#optional = optional
     // A `read` is retried, and a retry could forbid a commit that mayFail allows.
     this.kind = kind === 'read' && (mayFail || !transaction.foreignBranches.canBeForbidden) ? 'forward' : kind
     transaction.foreignBranches.calls++
@@ -83,7 +93,7 @@ export class Call {
   readonly end = (result: number | Error): void => {
     const release = this.#release
     const isAnswer = typeof result === 'number'
-    if (!release) return isAnswer ? undefined : this.#breakOff()
+    if (!release) return isAnswer ? undefined : this.#disown('broke its answer off')
     this.#release = undefined
     this.#transaction.callLog.end(this.#logged, isAnswer ? result : 0)
     const hasFailed = !isAnswer || result >= 500
@@ -91,20 +101,25 @@ export class Call {
     if (this.#mayHaveWorked) this.#transaction.noteBranch()
     if (!hasFailed || !this.#mayHaveWorked)
       for (const id of this.#named) this.#transaction.foreignBranches.named.add(id)
-    else if (this.#mayFail) this.#forbidUnnamed(isAnswer ? `answered ${result}` : 'did not answer')
-    if (hasFailed && !this.#mayFail) {
-      const reason = isAnswer ? `answered ${result}` : 'did not answer'
+    const reason = isAnswer ? `answered ${result}` : 'did not answer'
+    if (hasFailed) this.#disown(reason)
+    else if (this.#optional?.isGivenUp()) this.#disown('answered after mayFail had rejected')
+    else if (result >= 300 && result < 400) this.#optional?.redirected.push(this)
+    if (hasFailed && !this.#optional) {
       if (this.kind === 'read') this.#forbidBranches(`${reason}, and may have done a part of its work`)
       else this.#transaction.markFailed(this.#error(reason, `: ${MAY_FAIL}`, isAnswer ? undefined : result))
     }
     release()
   }
 
-  /** Code in `mayFail` takes such a call for a failure, although the status has said otherwise. */
-  #breakOff(): void {
-    if (!this.#mayFail || !this.#mayHaveWorked) return
-    for (const id of this.#named) this.#transaction.foreignBranches.named.delete(id)
-    this.#forbidUnnamed('broke its answer off')
+  /** The caller of `mayFail` takes this call for a failure, with all its hops, whatever their statuses have said. */
+  #disown(reason: string): void {
+    if (!this.#optional) return
+    for (const hop of [...this.#optional.redirected.splice(0), this]) {
+      if (!hop.#mayHaveWorked) continue
+      for (const id of hop.#named) this.#transaction.foreignBranches.named.delete(id)
+      hop.#forbidUnnamed(hop === this ? reason : 'redirected to a call that failed')
+    }
   }
 
   /** The caller goes on as if the optional call had done nothing. So none of its work may commit. */

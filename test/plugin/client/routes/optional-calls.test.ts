@@ -93,6 +93,60 @@ for (const [name, send] of Object.entries(SENDERS))
     }
   })
 
+/** An order calls a card service, whose route `/BRANCHES/NEXT` works, waits for `open`, and may redirect to NEXT. */
+async function startCard(t: ExecutionContext) {
+  const card = await createService(t, server(), { trust: () => true })
+  let [hasWorked, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  card.app.post('/:branches/:next', TRANSACTIONAL, async ({ params }: any, reply) => {
+    if (params.branches === '1') await card.work()
+    hasWorked.resolve()
+    await gate.promise
+    return params.next === 'none' ? 'paid' : reply.redirect(`/${params.next}`, 303)
+  })
+  card.app.get('/receipt', async () => 'paid')
+  card.app.get('/500', (_, reply) => void reply.code(500).send())
+  card.app.get('/lost', ({ socket }) => void socket.destroy())
+  const origin = await card.listen()
+  const seata = await startSeata(t, server(), { propagateTo: [origin] })
+  const order = (work: () => Promise<unknown>) => {
+    hasWorked = Promise.withResolvers()
+    gate = Promise.withResolvers()
+    return seata.transaction({ timeout: HOUR_MS }, () => work().catch(() => {}))
+  }
+  return { card, origin, seata, order, worked: () => hasWorked.promise, open: () => gate.resolve() }
+}
+
+const MAY_HAVE_WORKED = { code: 'SEATA_ROLLED_BACK', message: /may have done its work/ }
+
+test.serial('a call that outlasts the rejection of its mayFail commits no branch', async (t) => {
+  const { card, origin, seata, order, worked, open } = await startCard(t)
+  // This is how a circuit breaker times out: it rejects, and lets the call run on.
+  const withTimeout = (send: () => Promise<unknown>) => () =>
+    seata.mayFail(() => Promise.race([send(), worked().then(() => Promise.reject(new Error('slow')))])).finally(open)
+  const nested = (url: string) => seata.mayFail(() => SENDERS.fetch(url))
+  for (const [index, send] of [...Object.values(SENDERS), nested].entries()) {
+    await order(withTimeout(() => send(`${origin}/0/none`)))
+    await t.throwsAsync(order(withTimeout(() => send(`${origin}/1/none`))), MAY_HAVE_WORKED)
+    t.is(await card.fate(index), 'rolled back')
+  }
+})
+
+test.serial('an optional fetch that fails after a redirect commits no branch of its earlier hop', async (t) => {
+  const { card, origin, seata, order, open } = await startCard(t)
+  const pay = (path: string) =>
+    order(() => {
+      open()
+      return seata.mayFail(() => SENDERS.fetch(origin + path))
+    })
+  for (const [index, next] of ['500', 'lost'].entries()) {
+    await pay(`/0/${next}`)
+    await t.throwsAsync(pay(`/1/${next}`), MAY_HAVE_WORKED)
+    t.is(await card.fate(index), 'rolled back')
+  }
+  await pay('/1/receipt')
+  t.is(await card.fate(2), 'committed')
+})
+
 test.serial('an optional service that is down, unreached or refuses lets the order commit', async (t) => {
   const order = await start(t)
   for (const optional of ['may-down(1)', 'may-unsent(1)', 'may-fine(refuse)', 'may-fine(1)', 'may-lost(refuse)'])
