@@ -2,6 +2,8 @@
 // peers otherwise takes the lead at its start, and then neither would begin a transaction.
 import type { Logger } from '../base/logger.ts'
 import { type Clock, systemRuntime } from '../base/runtime.ts'
+import { ClusterLog } from '../cluster/metadata/cluster-log.ts'
+import { othersIn } from '../cluster/metadata/local-workers.ts'
 import { Keys } from '../replication/keys.ts'
 import { DEAD_AFTER_MS, probe } from '../replication/liveness-probe.ts'
 import type { Storage } from '../storage/common/port.ts'
@@ -17,6 +19,8 @@ export interface VacancyOptions {
   readonly signal?: AbortSignal | undefined
   /** Is called at the first sign of life of another process. */
   readonly onOther?: (() => void) | undefined
+  /** Ends the wait early if it resolves with true. */
+  readonly isOver?: (() => Promise<boolean>) | undefined
 }
 
 /**
@@ -25,7 +29,7 @@ export interface VacancyOptions {
  */
 export async function untilVacant(
   storage: Storage,
-  { cluster, logger, signal, onOther }: VacancyOptions,
+  { cluster, logger, signal, onOther, isOver }: VacancyOptions,
   clock: Pick<Clock, 'steady' | 'sleep'> = systemRuntime
 ): Promise<void> {
   const keys = new Keys(cluster, 0)
@@ -36,6 +40,7 @@ export async function untilVacant(
   for (; storage.whyNotDurable && !signal?.aborted; await clock.sleep(ASK_MS)) {
     try {
       if (question === null && !(await isUsed())) return
+      if (await isOver?.()) return
       const asked = await probe(lane, keys.alive)
       if (asked !== question) signAt = clock.steady()
       else if (clock.steady() - signAt >= DEAD_AFTER_MS) return
@@ -50,4 +55,29 @@ export async function untilVacant(
       signAt = clock.steady()
     }
   }
+}
+
+/**
+ * The same for a peer, which waits only while the store has no other peers. Among those it may lead, because it then
+ * serves their begins. A server without peers cannot pass its begins on.
+ */
+export function untilPeerMayJoin(storage: Storage, node: string, options: VacancyOptions): Promise<void> {
+  const log = new ClusterLog({
+    lane: storage.lane('meta'),
+    storage,
+    cluster: options.cluster,
+    node,
+    writer: systemRuntime.id(),
+    now: systemRuntime.steady,
+    sleep: systemRuntime.sleep,
+    onTrouble: () => {},
+    abandoned: () => options.signal?.aborted === true
+  })
+  // If the log cannot be understood, the next step of the start reads it too, and reports why.
+  const isOver = () =>
+    log.readOn().then(
+      () => othersIn(log.state).length > 0,
+      () => true
+    )
+  return untilVacant(storage, { ...options, isOver })
 }

@@ -240,6 +240,17 @@ for (const flags of [[], ['--workers', '2']])
     }
   )
 
+test.serial('a peer that fails the check leaves the store to a server without peers', async (t) => {
+  const { url, send } = await redis(t)
+  const first = await start(t, url).ready()
+  await send('CONFIG SET appendfsync everysec')
+  const peer = start(t, url, '--peers')
+  await eventually(() => peer.stderr.includes('another process leads this store'), 'the wait')
+  t.is(await refusalAt(t, first), '')
+  await send('CONFIG SET appendfsync always')
+  t.is(await refusalAt(t, await peer.ready()), '')
+})
+
 test.serial('a peer that waits stops no payments at the others, and stays out of their discovery', async (t) => {
   const { url, send } = await redis(t)
   const peers = new Peers(t, url, '--peers', '--fragments', '4')
