@@ -18,7 +18,8 @@ export function requireChannelBinding({ connection }: Client): void {
   connection.prependListener('authenticationSASL', ({ mechanisms }: { mechanisms: string[] }) => {
     if (!mechanisms.includes(BOUND)) refuse(`does not offer ${BOUND}`)
   })
-  // The driver checks this proof, and fails the login if it is wrong.
+  // The driver checks this proof. If it is wrong, the driver reports an error, but would still send a pool's statement.
   connection.once('authenticationSASLFinal', () => (isProved = true))
+  connection.on('error', () => (isProved = false))
   connection.prependOnceListener('readyForQuery', () => isProved || refuse('has not proved that it knows the password'))
 }

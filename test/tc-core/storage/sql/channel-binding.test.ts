@@ -41,6 +41,25 @@ for (const [what, bytes] of Object.entries(REQUESTS))
     t.deepEqual(await Promise.all(received), [[], []])
   })
 
+test('a server with a wrong proof gets no statement', async (t) => {
+  const { promise: received, resolve } = Promise.withResolvers<string>()
+  const server = createServer((socket) =>
+    socket.once('data', () => {
+      socket.on('error', () => {}).on('close', () => resolve(''))
+      socket.on('data', (bytes) => {
+        resolve(String(bytes))
+        socket.destroy()
+      })
+      socket.write(Buffer.concat([request(12, 'v=AAAA'), REQUESTS['no login at all']]))
+    })
+  )
+  t.teardown(() => server.close())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `postgres://a:hunter2@127.0.0.1:${(server.address() as AddressInfo).port}/c?sslmode=disable&channel_binding=require`
+  await t.throwsAsync(withPool(url, (pool) => pool.query('SELECT 1')))
+  t.is(await received, '')
+})
+
 test('a parameter that protects a connection works or is refused', (t) => {
   const parse = (query: string, scheme = 'postgres', env = {}) => parseSqlUrl(`${scheme}://a@b/c?${query}`, 1, env)
   for (const name of [
