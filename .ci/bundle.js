@@ -5,7 +5,13 @@ import { dirname, join, relative, sep } from 'node:path'
 import { build } from 'esbuild'
 
 const CHUNKS = 'seata-chunks'
-const ENTRIES = ['plugin/index.ts', 'plugin/client/index.ts', 'plugin/cli.ts', 'plugin/ui/libraries.ts']
+const ENTRIES = [
+  'plugin/index.ts',
+  'plugin/client/index.ts',
+  'plugin/testing/index.ts',
+  'plugin/cli.ts',
+  'plugin/ui/libraries.ts'
+]
 /** The arguments of `lazy`, and the files of threads. */
 const LOADED_BY_PATH = /import\.meta,\s+'(\.[^']+)\.ts'|`(\.[^`]+)\.\$\{extension\}`/g
 

@@ -46,8 +46,7 @@ function manifestOf({ version, license, repository, engines, dependencies }: any
     types: `${ENTRY}.d.ts`,
     exports: { '.': { types: `./${ENTRY}.d.ts`, default: `./${ENTRY}.js` }, './package.json': './package.json' },
     dependencies: versionsOf(DEPENDENCIES),
-    // The client uses the app's own pool. Only the coordinator's store needs later drivers.
-    peerDependencies: { ...versionsOf([...OPTIONAL, '@opentelemetry/api']), mysql2: '^3.6.0', pg: '^8.11.0' },
+    peerDependencies: versionsOf([...OPTIONAL, '@opentelemetry/api']),
     peerDependenciesMeta: Object.fromEntries(OPTIONAL.map((name) => [name, { optional: true }]))
   }
 }

@@ -43,7 +43,11 @@ export class Launcher extends Scope {
     this.#deadline = startedAt + timeout
     this.#workingSince = shared.clock.steady()
     const left = Math.max(0, this.#deadline - this.#workingSince)
-    this.#stopTimer = shared.clock.timer(left, () => void this.abandon(this.#timedOut()))
+    this.#stopTimer = shared.clock.timer(left, () => this.timeOut())
+  }
+
+  timeOut(): void {
+    void this.abandon(this.#timedOut())
   }
 
   override get timeLeft(): number {

@@ -250,6 +250,13 @@ export class TransactionManager extends Context<Scope> implements Transactions {
     managers.delete(this)
   }
 
+  timeOut(xid: string): boolean {
+    const [scope] = this.#shared.open.entries().find(([one]) => one.xid === xid && one.isLauncher) ?? []
+    if (!(scope instanceof Launcher) || scope.isEnded) return false
+    scope.timeOut()
+    return true
+  }
+
   /** Rolls back what is not decided yet, and what is still beginning. */
   abandonAll(): void {
     this.#isAbandoned = true

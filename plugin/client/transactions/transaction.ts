@@ -338,6 +338,8 @@ export interface Transactions extends Places {
   onJoin(xid: string, listener: () => void): () => void
   /** Runs work whose writes check global locks, unless it is in a transaction. */
   checkingLocks<T>(work: () => T | PromiseLike<T>): Promise<T>
+  /** For the test kit. Lets the timeout pass now, and returns false unless this client is running that work. */
+  timeOut(xid: string): boolean
   /** The stand-in for pools that always respect locks. It never ends. */
   readonly standingLockCheck: ManagedTransaction
 }

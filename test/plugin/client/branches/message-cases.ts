@@ -1,6 +1,9 @@
 // Messages that are stored at once, that wait for their delay, and that wake each other. branches.kv.ts runs these tests.
 import { mock } from 'node:test'
+import { context, trace } from '@opentelemetry/api'
+import { TracerProvider } from '@opentelemetry/sdk-trace'
 import type { ExecutionContext } from 'ava'
+import { contextManager } from '../../../../examples/shop/tracing.ts'
 import { MAX_DELAY_MS, MAX_KEY_LENGTH } from '../../../../plugin/client/branches/messages.ts'
 import { CHORE_BATCH, Outbox } from '../../../../plugin/client/branches/outbox.ts'
 import { sqlFor } from '../../../../plugin/client/branches/tables.ts'
@@ -189,3 +192,23 @@ databaseTest('a lease reads none of the messages that are not due', async (t, da
   })
   t.true(read < 100, `${read} rows were read`)
 })
+
+databaseTest(
+  "a message and those that it sends continue their order's trace",
+  async (t, database) => {
+    context.setGlobalContextManager(contextManager)
+    trace.setGlobalTracerProvider(new TracerProvider())
+    t.teardown(() => void [trace.disable(), context.disable()])
+    const { app, seata } = await (await start(t, database)).service('shop')
+    const traces: unknown[] = []
+    const note = () => void traces.push(trace.getActiveSpan()?.spanContext().traceId)
+    const review = seata.afterCommit('review', { run: note })
+    const ship = seata.afterCommit('ship', { run: () => review.send(note(), { delay: 1 }) })
+    await app.ready()
+    await seata.transaction({}, async () => [await ship(note()), await review(undefined, { delay: 1 })])
+    await eventually(() => traces.length === 4, 'the messages')
+    t.regex(String(traces[0]), /^[\da-f]{32}$/)
+    t.is(new Set(traces).size, 1)
+  },
+  'postgres'
+)

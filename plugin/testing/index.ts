@@ -1,0 +1,98 @@
+// `fastify-seata/testing`: the real coordinator in memory, and ways to make a test's real clients fail.
+import '../../tc-core/base/refuse-old-node.ts'
+
+import { setTimeout } from 'node:timers/promises'
+import { invalidOption } from '../client/common/errors.ts'
+import { checkKeys, checkPositive } from '../client/common/options.ts'
+import { ON_OPEN } from '../client/instance/client.ts'
+import { Databases } from './databases.ts'
+import { Operator } from './operator.ts'
+import { LOSSES, Services } from './services.ts'
+
+export interface TestCoordinatorOptions {
+  /** Whether each handler that production may repeat runs twice. Default: true. */
+  readonly repeat?: boolean | undefined
+}
+
+export interface TestCoordinator extends AsyncDisposable {
+  /** Spread these into the options of each client. They also have a hidden member, by which the kit finds the client. */
+  readonly options: { readonly servers: string[] }
+  /**
+   * Resolves when no transaction is open and no message is due. It skips the pauses between retries. After `timeout`
+   * ms, by default 4,000, it rejects with a list of what is left.
+   */
+  settled(options?: { readonly timeout?: number | undefined }): Promise<void>
+  /** The next commit of any client, or its answer, is lost, and so are all its retries. */
+  loseNext(what: 'commit' | 'commitAnswer'): void
+  /** Lets the timeout of an undecided transaction pass, or without an XID, of all of them. */
+  timeOut(xid?: string): Promise<void>
+  /** The next client of this application that gets a call of phase two dies before it handles that call. */
+  crashBeforePhaseTwo(applicationId: string): void
+  /** Lets `ms` pass for the stored messages. Call `settled()` to wait for those that become due. */
+  advance(ms: number): Promise<void>
+  /** Closes all clients, finishes their prepared branches, and deletes their unsent messages. */
+  close(): Promise<void>
+}
+
+/** Below the default timeouts of Jest and Vitest, so that a test shows what is left. */
+const SETTLE_MS = 4_000
+const POLL_MS = 20
+
+export async function testCoordinator(options: TestCoordinatorOptions = {}): Promise<TestCoordinator> {
+  checkKeys('the options of testCoordinator', options, ['repeat'])
+  const { repeat = true } = options
+  if (typeof repeat !== 'boolean') throw invalidOption('repeat', 'true or false')
+  const operator = await Operator.start()
+  const services = new Services(repeat)
+  const databases = new Databases(services.clients)
+  let closing: Promise<void> | undefined
+
+  async function settled({ timeout = SETTLE_MS }: { readonly timeout?: number | undefined } = {}): Promise<void> {
+    const end = performance.now() + checkPositive('timeout', timeout)
+    for (;;) {
+      // A transaction can store a message, and a message can begin a transaction, while the other is looked at.
+      const before = services.events
+      const left = [...(await operator.hurryOpen()), ...(await databases.hurryMessages())]
+      if (left.length === 0 && services.events === before) return
+      if (performance.now() >= end && left.length > 0)
+        throw new Error([`after ${timeout} ms, this is not settled:`, ...left].join('\n- '))
+      await setTimeout(POLL_MS)
+    }
+  }
+
+  async function stop(): Promise<void> {
+    await Promise.all(services.clients.map((client) => client.abort()))
+    try {
+      await databases.cleanUp(operator.address, (xid) => operator.isCommitted(xid))
+    } finally {
+      await operator.close()
+    }
+  }
+
+  const close = () => (closing ??= stop())
+  return {
+    options: { servers: [operator.address], ...{ [ON_OPEN]: services.add } },
+    settled,
+    loseNext(what) {
+      if (!LOSSES.includes(what)) throw invalidOption('the loss', LOSSES.join(' or '))
+      services.losses.push(what)
+    },
+    async timeOut(xid) {
+      const undecided = (await operator.undecided()).filter((one) => xid === undefined || one === xid)
+      if (undecided.length === 0) throw new Error(xid ? `${xid} is not undecided` : 'no transaction is undecided')
+      for (const one of undecided)
+        if (!services.clients.some(({ transactions }) => transactions.timeOut(one))) await operator.rollBack(one)
+    },
+    crashBeforePhaseTwo(applicationId) {
+      if (!services.clients.some((client) => client.applicationId === applicationId))
+        throw invalidOption('applicationId', 'that of a client with the options of this coordinator')
+      services.doomed.add(applicationId)
+    },
+    async advance(ms) {
+      if (!Number.isSafeInteger(ms) || ms < 0) throw invalidOption('the time', 'a whole number of milliseconds')
+      await databases.advance(ms)
+    },
+    close,
+    [Symbol.asyncDispose]: close
+  }
+}
