@@ -14,7 +14,7 @@ const textOf = (...patterns: string[]) => globSync(patterns, { cwd: ROOT }).map(
 const product = textOf('{plugin,gateway,tc-core}/**/*.{ts,js}')
 const TRANSLATIONS = PAGES.filter((page) => page.includes('zh-CN'))
 const ORIGINALS = PAGES.filter((page) => !TRANSLATIONS.includes(page))
-const FOR_CONTRIBUTORS = /ARCHITECTURE|CONTRIBUTING|decisions|testing|^test\//
+const FOR_CONTRIBUTORS = /ARCHITECTURE|CONTRIBUTING|internals|^test\//
 
 /** What a page has in backticks, outside of code blocks. */
 const spansOf = (page: string) =>
