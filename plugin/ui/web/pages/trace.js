@@ -58,7 +58,7 @@ export function TracePage({ xid }) {
       <div><dt>${t('trace.id')}</dt><dd class="mono whole">${data.trace}</dd></div>
     </dl>
     ${trouble}
-    ${marksOf(data).map((mark) => html`<${Notice} key=${mark} tone="warn">${t(`${mark}.about`)}<//>`)}
+    ${marksOf(data).map((mark) => html`<${Notice} key=${mark} tone="warn">${t(`aboutMark.${mark}`)}<//>`)}
     ${saving.error !== '' && html`<${Notice} tone="bad">${saving.error}<//>`}
     <${Timeline} of=${data} />
     ${

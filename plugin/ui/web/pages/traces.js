@@ -228,7 +228,7 @@ function List({ of }) {
           <i class=${dotOf({ state, ...marks })} role="img" aria-label=${t(mark ?? `traceOutcome.${state}`)}></i>
           <${Name} text=${[name, ...labelTexts({ labels })].join(' · ')} />
           <b>${exact(ms)}</b>
-          <span class="why"><${Name} text=${mark ? t(`${mark}.about`) : cause ? causeText(cause) : xid} /></span>
+          <span class="why"><${Name} text=${mark ? t(`aboutMark.${mark}`) : cause ? causeText(cause) : xid} /></span>
           <${Time} at=${start} />
         </a>
       </li>`

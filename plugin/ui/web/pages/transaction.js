@@ -147,7 +147,7 @@ function Summary({ of, isLocking, until = now.value }) {
   return html`<dl class=${`summary ${tone}`}>
     ${cause !== null && html`<dt>${t('why')}</dt><dd>${cause}</dd>`}
     ${of.trouble !== '' && html`<dt>${t('trouble')}</dt><dd><${Linked} text=${of.trouble} /></dd>`}
-    ${marksOf(of).map((mark) => html`<dt>${t('trouble')}</dt><dd>${t(`${mark}.about`)}</dd>`)}
+    ${marksOf(of).map((mark) => html`<dt>${t('trouble')}</dt><dd>${t(`aboutMark.${mark}`)}</dd>`)}
     ${next !== null && html`<dt>${t('next')}</dt><dd>${next}${isStopped && isLocking && t('next.locked')}</dd>`}
   </dl>`
 }

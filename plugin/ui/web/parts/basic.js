@@ -58,7 +58,8 @@ export function Status({ of }) {
 /** @param {{ of: import('../model/marks.js').Marked }} props */
 export function Marks({ of }) {
   return marksOf(of).map(
-    (mark) => html` <span class=${`badge ${markTone({ [mark]: true })}`} title=${t(`${mark}.about`)}>${t(mark)}</span>`
+    (mark) =>
+      html` <span class=${`badge ${markTone({ [mark]: true })}`} title=${t(`aboutMark.${mark}`)}>${t(mark)}</span>`
   )
 }
 

@@ -121,7 +121,7 @@ export function transactionColumns(until) {
 /** @param {TransactionSummary} row */
 function noteOf(row) {
   const mark = markOf(row)
-  return fromServer(row.trouble) || (mark ? t(`${mark}.about`) : causeText(row))
+  return fromServer(row.trouble) || (mark ? t(`aboutMark.${mark}`) : causeText(row))
 }
 
 /**

@@ -166,7 +166,8 @@ export function declareCases(
       await group.kill(followers[1])
       const { isSafe, lines } = await checked(`redis://${leader}?durable=yes`)
       t.false(isSafe)
-      t.regex(lines.at(-3)!, new RegExp(`^Could not read the settings of the member ${dead}: `))
+      t.regex(lines.at(-4)!, new RegExp(`^Could not read the settings of the member ${dead}: `))
+      t.regex(lines.at(-3)!, /^TOLD +durable=yes says/)
       t.is(lines.at(-2), `UNSAFE  ${lax}: ${CURE}`)
       t.regex(lines.at(-1)!, /^NOT SAFE/)
     }
