@@ -22,11 +22,7 @@ const ITEMS = ['tea', ...Array.from({ length: 24 }, (_, i) => `item${i}`)]
 const STOCK = 10_000
 const SERVICES = ['stock', 'orders'] as const
 
-export async function busyHour(
-  t: ExecutionContext,
-  { url, sql, dialect }: AtDatabase,
-  mode: 'at' | 'xa'
-): Promise<void> {
+async function createDatabases({ url, sql }: Pick<AtDatabase, 'url' | 'sql'>) {
   const urls = { orders: url, stock: `${url}_stock` }
   const [stockTable, ordersTable] = blocksOf(PAGE, 'sql')[0]!.split('\n')
   await sql(`CREATE DATABASE ${urls.stock.split('/').at(-1)}`)
@@ -35,7 +31,50 @@ export async function busyHour(
     urls.stock,
     `${stockTable} INSERT INTO stock VALUES ${ITEMS.map((item, i) => `('${item}', ${STOCK}, ${i + 1})`)}`
   )
+  return urls
+}
 
+/** Returns their folder. */
+function writeFiles(
+  t: ExecutionContext,
+  dialect: AtDatabase['dialect'],
+  mode: 'at' | 'xa',
+  edit = (code: string) => code
+): string {
+  const cwd = temporaryDirectory(t)
+  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  // On a busy machine, the page's timeouts would decide the result.
+  const files = blocksOf(PAGE, 'js').map((code) =>
+    edit(code).replace('timeout: 20_000', 'timeout: 600_000').replace('settled()', 'settled({ timeout: 600_000 })')
+  )
+  for (const code of files.slice(0, dialect === 'mysql' ? undefined : -1))
+    writeFileSync(join(cwd, /[\w.]+\.js/.exec(code)![0]), mode === 'xa' ? code : code.replace('xa(pool)', 'at(pool)'))
+  return cwd
+}
+
+export async function testOfTutorial(t: ExecutionContext, database: AtDatabase): Promise<void> {
+  const urls = await createDatabases(database)
+  for (const url of Object.values(urls)) await runCommand(['migrate', url, '--mode', 'xa'])
+  const env = { SERVICE_TOKEN: 'secret', STOCK_DATABASE: urls.stock, ORDERS_DATABASE: urls.orders }
+  const withoutKey = (code: string) => code.replace('key) }, { key })', 'key) })')
+  for (const [edit, result] of [
+    [undefined, /pass 1/],
+    [withoutKey, /AssertionError/]
+  ] as const) {
+    const args = ['--import', join(ROOT, 'examples/from-source.ts'), 'checkout.test.js']
+    const program = new NodeProgram(t, args, env, writeFiles(t, database.dialect, 'xa', edit))
+    t.is((await program.exited).code, edit ? 1 : 0, program.stdout + program.stderr)
+    t.regex(program.stdout, result)
+  }
+}
+
+export async function busyHour(
+  t: ExecutionContext,
+  { url, sql, dialect }: AtDatabase,
+  mode: 'at' | 'xa'
+): Promise<void> {
+  const urls = await createDatabases({ url, sql })
   const balancers = { stock: await startBalancer(t), orders: await startBalancer(t) }
   const unexpected: string[] = []
   let repeats = 0
@@ -59,13 +98,7 @@ export async function busyHour(
     webhooks.push(post(`${balancers.orders.origin}/webhook`, { id, receipt: id }, {}, () => provider.refunded.has(id)))
   )
 
-  const cwd = temporaryDirectory(t)
-  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
-  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  // On a busy machine, the page's timeout would decide the result.
-  const files = blocksOf(PAGE, 'js').map((code) => code.replace('timeout: 20_000', 'timeout: 600_000'))
-  for (const code of files.slice(0, dialect === 'mysql' ? undefined : -1))
-    writeFileSync(join(cwd, /\w+\.js/.exec(code)![0]), mode === 'xa' ? code : code.replace('xa(pool)', 'at(pool)'))
+  const cwd = writeFiles(t, dialect, mode)
   writeFileSync(join(cwd, 'providers.js'), provider.module)
   const commands = commandsOf(PAGE).map((line) =>
     line
@@ -159,7 +192,12 @@ export async function busyHour(
   const orders = await sql('SELECT * FROM orders')
   const money = (rows: Iterable<any>) => Array.from(rows, ({ id, price }) => `${id} ${price}`).sort()
   t.deepEqual(money(provider.charges.values()), money(orders))
-  for (const ids of [orders.map(({ id }) => id), orders.map(({ receipt }) => receipt), [...provider.mails.values()]])
+  for (const ids of [
+    orders.map(({ id }) => id),
+    orders.map(({ receipt }) => receipt),
+    [...provider.parcels.values()],
+    [...provider.mails.values()]
+  ])
     t.deepEqual(ids.sort(), confirmed.sort())
   for (const { item, free } of await runSql(urls.stock, 'SELECT * FROM stock'))
     t.is(

@@ -1,4 +1,4 @@
-// What the shop of the manual talks to: a payment provider with a mailer, and a load balancer for each service.
+// What the shop of the manual talks to: a payment provider with a carrier and a mailer, and a load balancer for each service.
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type RequestListener, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -18,11 +18,12 @@ export async function startProvider(t: TestContext, onCharge: (order: string) =>
   /** By idempotency key. A refund that comes too early does nothing. */
   const charges = new Map<string, { id: string; price: number }>()
   const [orders, refunded] = [new Map<string, string>(), new Set<unknown>()]
-  const mails = new Map<string, string>()
+  const [mails, parcels] = [new Map<string, string>(), new Map<string, string>()]
   async function answer(incoming: IncomingMessage): Promise<boolean> {
     const { key, id, price, card } = (await json(incoming)) as any
     if (incoming.url === '/refund') return refunded.add(orders.get(key)) && charges.delete(key)
     if (incoming.url === '/mail') return Boolean(mails.set(key, id))
+    if (incoming.url === '/ship') return Boolean(parcels.set(key, id))
     const [kind, ms = 0] = card.split(' ')
     orders.set(key, id)
     onCharge(id)
@@ -32,8 +33,9 @@ export async function startProvider(t: TestContext, onCharge: (order: string) =>
   const origin = await serve(t, async (incoming, response) => response.end(String(await answer(incoming))))
   const module = `const post = async (path, body) => (await fetch('${origin}' + path, { method: 'POST', body: JSON.stringify(body) })).json()
     export const payments = { charge: (payment, key) => post('/charge', { ...payment, key }), refundIfCharged: (key) => post('/refund', { key }) }
-    export const mailer = { send: (id, key) => post('/mail', { id, key }) }`
-  return { charges, mails, refunded, module }
+    export const carrier = { book: (id, key) => post('/ship', { id, key }) }
+    export const mailer = { send: ({ id }, key) => post('/mail', { id, key }) }`
+  return { charges, mails, parcels, refunded, module }
 }
 
 /** It repeats nothing. `sent` counts the requests for each replica. */

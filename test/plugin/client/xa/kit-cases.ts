@@ -3,6 +3,7 @@ import { createClient } from '../../../../plugin/client/index.ts'
 import { testCoordinator } from '../../../../plugin/testing/index.ts'
 import { PATIENCE_MS } from '../../../support/eventually.ts'
 import { silentLog } from '../../../support/log.ts'
+import { testOfTutorial } from '../shop/shop-cases.ts'
 import { add, BROKEN, take, xaTest } from './harness.ts'
 
 const PATIENT = { timeout: PATIENCE_MS }
@@ -82,3 +83,5 @@ xaTest('closing the kit finishes prepared branches as decided, and deletes unsen
   t.deepEqual([await prepared(), await entries()], [before, [2]])
   t.deepEqual(await database.sql(`SELECT id FROM seata${database.dialect === 'mysql' ? '_' : '.'}outbox`), [])
 })
+
+xaTest("the test of the checkout tutorial passes, and fails without the mail's key", testOfTutorial)
