@@ -13,7 +13,7 @@ import { storedKey } from '../../tc-core/cluster/metadata/stored-key.ts'
 import { transientName } from '../../tc-core/cluster/metadata/transient.ts'
 import type { GatewayAddress } from '../../tc-core/link/contract.ts'
 import { whenStoreAnswers } from '../../tc-core/node/open-store.ts'
-import { untilPeerMayJoin } from '../../tc-core/node/vacancy.ts'
+import { untilNodeMayJoin } from '../../tc-core/node/vacancy.ts'
 import type { Storage } from '../../tc-core/storage/common/port.ts'
 import type { BackendOptions, NodesBackend } from '../backend/backend-port.ts'
 import { type ClusterOptions, clusterBackend, linksOptionsOf, randomName } from '../backend/cluster-nodes.ts'
@@ -71,7 +71,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const open = async () => {
     await opened.openStores()
     const { signal } = stopping
-    await untilPeerMayJoin(storage, own.name, { cluster: config.cluster, logger, signal })
+    await untilNodeMayJoin(storage, own.name, { cluster: config.cluster, logger, signal })
     if (signal.aborted) return
     const onRetry = (failure: StoreFailure) => void (storage.failure = failure)
     await whenStoreAnswers(() => bootstrap(storage, config.cluster, own.name, config), { logger, signal, onRetry })

@@ -1,14 +1,20 @@
 // Keeps a server that has failed the check of durability from taking the store from one that serves. A server without
 // peers otherwise takes the lead at its start, and then neither would begin a transaction.
+import { toolLog } from '../backup/stored-state.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Clock, systemRuntime } from '../base/runtime.ts'
 import { ClusterLog } from '../cluster/metadata/cluster-log.ts'
 import { othersIn } from '../cluster/metadata/local-workers.ts'
+import type { LogContext, Machine } from '../replication/context.ts'
+import { catchUp } from '../replication/follow.ts'
 import { Keys } from '../replication/keys.ts'
 import { DEAD_AFTER_MS, probe } from '../replication/liveness-probe.ts'
+import { decodeRecord } from '../replication/record.ts'
+import { readAll } from '../replication/slot.ts'
 import type { Storage } from '../storage/common/port.ts'
 
 const ASK_MS = 500
+const NO_STATE: Machine = { apply: () => {}, load: () => ({ take: () => {}, end: () => {} }) }
 
 export const LEFT_TO_OTHER =
   'another process leads this store, and keeps it until this one passes the check of durability'
@@ -58,26 +64,41 @@ export async function untilVacant(
 }
 
 /**
- * The same for a peer, which waits only while the store has no other peers. Among those it may lead, because it then
- * serves their begins. A server without peers cannot pass its begins on.
+ * The same for a peer or a node, which waits only while the leader is no member of the cluster. Among members it may
+ * lead, because it then serves their begins. A server without peers cannot pass its begins on.
  */
-export function untilPeerMayJoin(storage: Storage, node: string, options: VacancyOptions): Promise<void> {
+export function untilNodeMayJoin(storage: Storage, node: string, options: VacancyOptions): Promise<void> {
+  const { cluster, signal } = options
+  const access = { storage, sleep: systemRuntime.sleep, onTrouble: () => {}, abandoned: () => signal?.aborted === true }
   const log = new ClusterLog({
+    ...access,
     lane: storage.lane('meta'),
-    storage,
-    cluster: options.cluster,
+    cluster,
     node,
     writer: systemRuntime.id(),
-    now: systemRuntime.steady,
-    sleep: systemRuntime.sleep,
-    onTrouble: () => {},
-    abandoned: () => options.signal?.aborted === true
+    now: systemRuntime.steady
   })
-  // If the log cannot be understood, the next step of the start reads it too, and reports why.
-  const isOver = () =>
-    log.readOn().then(
-      () => othersIn(log.state).length > 0,
-      () => true
-    )
-  return untilVacant(storage, { ...options, isOver })
+  const fragment = toolLog({ ...access, lane: storage.lane('0'), keys: new Keys(cluster, 0) }, NO_STATE)
+  const isLedByMember = async () => {
+    await log.readOn()
+    // Only nodes can use several stores.
+    if (log.state.stores.count > 1) return true
+    const members = othersIn(log.state)
+    if (members.length === 0) return false
+    // The list alone proves nothing, because members that have crashed stay on it.
+    const leader = await lastLeaderOf(fragment)
+    return leader === null || members.includes(leader)
+  }
+  // If a log cannot be understood, a later step of the start reads it too, and reports why.
+  return untilVacant(storage, { ...options, isOver: () => isLedByMember().catch(() => true) })
+}
+
+/** The name of the process that has taken the lead last; null if the log does not tell. */
+async function lastLeaderOf(log: LogContext): Promise<string | null> {
+  await catchUp(log)
+  const lead = log.position.terms.find(({ term }) => term === log.position.term)
+  if (!lead) return null
+  const key = log.keys.entry(lead.index)
+  const [bytes] = await readAll(log, [key])
+  return bytes ? decodeRecord(bytes, lead.index, key).node : null
 }
