@@ -5,7 +5,7 @@ import { Option } from 'commander'
 import { redacted } from '../../../tc-core/base/secrets.ts'
 import { splitUrl } from '../../../tc-core/base/url.ts'
 import { requireChannelBinding } from '../../../tc-core/storage/sql/channel-binding.ts'
-import { channelBindingOf } from '../../../tc-core/storage/sql/url.ts'
+import { channelBindingOf, protectionsIn } from '../../../tc-core/storage/sql/url.ts'
 import type { Findings } from '../../client/at/migration.ts'
 import type { DatabasePool } from '../../client/databases/database.ts'
 import { invalid } from '../../system/invalid.ts'
@@ -19,6 +19,12 @@ const ERROR_1419 = `-- Error 1419 means that the server has a binary log, and le
 -- Then set log_bin_trust_function_creators = 1; a hosted database has it among its parameters.`
 
 const CONNECT_TIMEOUT_MS = 10_000
+
+/** The parameters that protect a connection, and work in a URL that the driver reads. It would ignore all others. */
+const DRIVER_PROTECTIONS = {
+  pg: ['ssl', 'sslmode', 'sslcert', 'sslkey', 'sslrootcert', 'sslnegotiation', 'channel_binding'],
+  mysql2: ['ssl', 'allowPublicKeyRetrieval', 'serverPublicKey']
+}
 
 export function formatOption(): Option {
   return new Option(
@@ -52,7 +58,7 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
       ? new (load('pg').Pool)({ ...options, ...bindingIn(url), connectionTimeoutMillis: CONNECT_TIMEOUT_MS })
       : load('mysql2/promise').createPool({ ...options, connectTimeout: CONNECT_TIMEOUT_MS })
   try {
-    const [jdbc, withoutTls] = url.startsWith('jdbc:') ? jdbcOptions(url, isPostgres(url)) : []
+    const [jdbc, withoutTls] = suitsDriver(url) ? [] : jdbcOptions(url, isPostgres(url))
     if (jdbc) passwords.push(jdbc.password)
     pool = open(jdbc ?? (isPostgres(url) ? { connectionString: forDriver(url) } : { uri: forDriver(url) }))
     try {
@@ -70,6 +76,13 @@ export async function withPool<T>(url: string, work: (pool: Pool) => Promise<T>)
   } finally {
     await pool?.end()
   }
+}
+
+/** If not, the URL is read like that of a store, where each parameter that protects a connection works or is refused. */
+function suitsDriver(url: string): boolean {
+  if (url.startsWith('jdbc:')) return false
+  const known = DRIVER_PROTECTIONS[isPostgres(url) ? 'pg' : 'mysql2']
+  return protectionsIn(/\?(.*)/s.exec(forDriver(url))?.[1]).every((name) => known.includes(name))
 }
 
 /** The options of a pool for `channel_binding=require`, which the driver ignores. */

@@ -1,4 +1,4 @@
-// Turns a JDBC URL into the options of the packages pg and mysql2, which do not understand its parameters.
+// Turns a URL whose parameters the packages pg and mysql2 do not understand, such as a JDBC URL, into their options.
 
 import { withoutJdbc } from '../../../tc-core/base/store-kinds.ts'
 import { readTlsFiles } from '../../../tc-core/storage/common/tls-files.ts'

@@ -61,7 +61,7 @@ const JDBC_NAMES = [
 ]
 /** Parts of the names of parameters that protect a connection or its login, in the drivers of all languages. */
 const PROTECTS =
-  /ssl|tls|cert|crypt|cipher|fingerprint|(key|trust)store|pub(lic)?key|gssenc|require(auth|peer)|restrictedauth|disabledauth/
+  /^(ca|key|channelbinding)$|ssl|tls|cert|crypt|cipher|fingerprint|(key|trust)store|pub(lic)?key|gssenc|require(auth|peer)|restrictedauth|disabledauth|authenticationplugin|krb|kerberos/
 /** Parameters whose defaults libpq takes from variables, such as PGSSLMODE. */
 const PG_VARIABLES = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
 
@@ -77,10 +77,16 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     throw new Error('the URL must name a database: USER:PASSWORD@HOST:PORT/DATABASE')
   const given = new Map([...new URLSearchParams(query)].map(([name, value]) => [plain(name), value]))
   const first = (...names: string[]) => names.map((name) => given.get(name)).find((value) => value !== undefined)
-  const known = [...MODE_NAMES, ...JDBC_NAMES, ...Object.values(FILES).flat(), 'allowpublickeyretrieval']
-  // Only its value `require` promises anything.
-  if (first('gssencmode') !== 'require') given.delete('gssencmode')
-  const unknown = [...given.keys()].find((name) => PROTECTS.test(name) && !known.includes(name))
+  const known = [
+    ...MODE_NAMES,
+    ...JDBC_NAMES,
+    ...Object.values(FILES).flat(),
+    'allowpublickeyretrieval',
+    'channelbinding'
+  ]
+  const unknown = protectionsIn(query)
+    .map(plain)
+    .find((name) => !known.includes(name))
   if (unknown) throw new Error(`the parameter ${unknown} is not supported: use sslmode, ca, cert and key`)
   if (scheme.startsWith('postgres'))
     for (const names of [MODE_NAMES, ...Object.values(FILES)]) {
@@ -118,6 +124,14 @@ export function parseSqlUrl(url: string, defaultPort: number, env = process.env)
     linearizableReads: reads === 'linearizable',
     ...(given.has('durable') && { durable: parseDurable(first('durable')) })
   }
+}
+
+/** The names of the parameters that protect a connection or its login, as they are written. */
+export function protectionsIn(query: string | undefined): string[] {
+  const protects = (name: string, value: string) =>
+    // Only the value `require` of `gssencmode` promises anything.
+    name === 'gssencmode' ? value === 'require' : PROTECTS.test(name)
+  return [...new URLSearchParams(query)].filter(([name, value]) => protects(plain(name), value)).map(([name]) => name)
 }
 
 export function channelBindingOf(written: string | null | undefined): SqlAddress['channelBinding'] {

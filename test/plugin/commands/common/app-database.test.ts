@@ -16,3 +16,19 @@ for (const scheme of ['postgres', 'mysql'])
     t.is((await settingsOf(`${scheme}://u:p@h/my@db`)).database, 'my@db')
     await t.throwsAsync(settingsOf(`${scheme}://u:hush`), { message: /^(?!.*hush).*password with a #/ })
   })
+
+test('a parameter that protects the connection works or is refused, also if the driver would ignore it', async (t) => {
+  for (const [scheme, name] of [
+    ['postgres', 'require_auth'],
+    ['postgres', 'krbsrvname'],
+    ['postgres', 'gssencmode'],
+    ['mysql', 'authenticationPlugins']
+  ])
+    await t.throwsAsync(settingsOf(`${scheme}://u:hush@127.0.0.1:1/db?${name}=require`), {
+      message: /is not supported/
+    })
+  for (const url of ['mysql://u:hush@h/db?ssl-mode=VERIFY_IDENTITY', 'postgres://u:hush@h/db?sslaccept=strict'])
+    t.like(await settingsOf(url), { password: 'hush', ssl: { rejectUnauthorized: true } })
+  const own = await settingsOf('postgres://u:hush@h/db?sslmode=no-verify&gssencmode=disable&application_name=shop')
+  t.like(own.connectionParameters, { application_name: 'shop', ssl: { rejectUnauthorized: false } })
+})

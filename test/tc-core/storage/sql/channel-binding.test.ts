@@ -65,6 +65,8 @@ test('a parameter that protects a connection works or is refused', (t) => {
   for (const name of [
     'require_auth',
     'requirepeer',
+    'krbsrvname',
+    'authenticationPlugins',
     'trustStore',
     'serverRSAPublicKeyFile',
     'restrictedAuth',
