@@ -171,13 +171,15 @@ test.serial('MariaDB: both logs need a flush at each commit, also in db mode', a
   const check = (query = '') =>
     runCommand(['start', '--check'], { STORE_MODE: 'db', SEATA_STORE_DB_URL: `jdbc:${url}${query}` })
   await t.notThrowsAsync(check())
+  t.regex((await check('?durable=yes')).join(), /nothing has checked that/)
   await server.set('sync_binlog', 0)
+  await t.throwsAsync(check('?durable=yes'), { message: /sync_binlog is 0/ })
   await t.throwsAsync(check(), { message: /sync_binlog is 0: set it to 1.*durable=no/ })
   await server.set('sync_binlog', 1)
   await server.set('innodb_flush_log_at_trx_commit', 2)
   await t.throwsAsync(check(), { message: /innodb_flush_log_at_trx_commit is 2: set it to 1.*durable=no/ })
   await t.notThrowsAsync(check('?durable=no'))
-  t.regex((await check('?durable=yes')).join(), /nothing has checked that/)
+  await t.throwsAsync(check('?durable=yes'), { message: /innodb_flush_log_at_trx_commit is 2/ })
   t.deepEqual(await runSql(url, 'SHOW TABLES'), [])
   t.regex(await refusalAt(t, await startApp(t, { kv: url })), REFUSED)
 })
@@ -249,6 +251,28 @@ test.serial('a peer that fails the check leaves the store to a server without pe
   t.is(await refusalAt(t, first), '')
   await send('CONFIG SET appendfsync always')
   t.is(await refusalAt(t, await peer.ready()), '')
+})
+
+test.serial('a node that fails the check leaves the store to a server without peers', async (t) => {
+  const { url, send } = await redis(t)
+  const first = await start(t, url).ready()
+  await send('CONFIG SET appendfsync everysec')
+  const node = new ServerProcess(t, ['node', '--name', 'n1', '--kv', url, '--link', '127.0.0.1:0', '--http-port', '0'])
+  await eventually(() => node.stderr.includes('another process leads this store'), 'the wait')
+  t.like(await node.kill('SIGTERM'), { code: 0 })
+  t.is(await refusalAt(t, first), '')
+})
+
+test.serial('a crashed peer in the cluster log does not let a peer that fails the check take the store', async (t) => {
+  const { url, send } = await redis(t)
+  const crashed = start(t, url, '--peers')
+  await crashed.ready()
+  await crashed.kill('SIGKILL')
+  const first = await start(t, url).ready()
+  await send('CONFIG SET appendfsync everysec')
+  const peer = start(t, url, '--peers')
+  await eventually(() => peer.stderr.includes('another process leads this store'), 'the wait')
+  t.is(await refusalAt(t, first), '')
 })
 
 test.serial('a peer that waits stops no payments at the others, and stays out of their discovery', async (t) => {
