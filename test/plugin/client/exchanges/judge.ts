@@ -46,12 +46,12 @@ export function judge(exchange: Exchange, plain: Seen, seen: Seen): string[] {
   return [...untruths(exchange, seen), ...inRequest(exchange, plain, seen), ...inAnswer(exchange, plain, seen)]
 }
 
-function* untruths(exchange: Exchange, { status, body, work, hadMishap }: Seen): Iterable<string> {
+function* untruths(exchange: Exchange, { status, work, hadMishap }: Seen): Iterable<string> {
   const { setup, method, answer, mishap } = exchange
   const standing = work.filter((fate) => fate === 'committed' || fate === 'final').length
   if (!carriesXid(exchange)) {
-    if (status === 503 && body?.includes('SEATA_') && standing > 0 && WRITES.includes(method))
-      yield "the gateway's own 503, but work stands"
+    if (status === 503 && beginsTransaction(exchange) && standing > 0 && WRITES.includes(method))
+      yield '503, but an outside write stands'
     return
   }
   const isRefused = setup.hasCommitIf && answer.size > 0 && answer.code !== 0
@@ -110,7 +110,8 @@ export function differenceOf(exchange: Exchange, plain: Seen, seen: Seen): strin
   if (!setup.hasCoordinator && is(503, 'SEATA_UNAVAILABLE') && seen.attempts.length === 0) return 'no coordinator'
   if (seen.hadMishap && mishap?.of === 'timeout' && rolledBack) return 'timeout'
   if (isTooLong && is(usesHttpProxy(setup) ? 502 : 500, 'bufferLimit')) return 'too long'
-  if (!carriesXid(exchange)) return undefined
+  if (!carriesXid(exchange))
+    return WRITES.includes(method) && plain.status === 503 && seen.status === 500 ? 'outside write' : undefined
   if (exchange.onlyReads && isOwnRead(exchange)) return undefined
   if (seen.attempts.length > 1 && rolledBack) return 'repeated'
   if (plain.attempts.length > 1 && seen.attempts.length === 1 && seen.status === firstStatus) return 'not repeated'
