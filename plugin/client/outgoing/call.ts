@@ -11,6 +11,7 @@ import { SeataError } from '../common/errors.ts'
 import { withReason } from '../common/reasons.ts'
 import { type LoggedCall, UPSTREAM } from '../transactions/call-log.ts'
 import { type Finding, parseNaming } from '../transactions/foreign-branches.ts'
+import { OWN_ROW, ownRowError } from '../transactions/own-row.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import {
   BRANCHES_HEADER,
@@ -214,7 +215,10 @@ export class Call {
 
   #error(reason: string, advice = '', cause?: unknown): SeataError {
     const text = `${this.#origin} ${reason}`
-    const error = new SeataError('SEATA_CALL_FAILED', text + advice, { xid: this.#transaction.xid, cause })
+    const { xid } = this.#transaction
+    const ownRow = this.#logged.reason.includes(OWN_ROW) ? ownRowError(xid) : undefined
+    const message = text + (ownRow ? `: ${ownRow.message}` : advice)
+    const error = new SeataError('SEATA_CALL_FAILED', message, { xid, cause: ownRow ?? cause })
     const failure = `${error.code}: ${text}`
     this.#logged.failure ||= failure
     return withReason(error, failure)

@@ -121,6 +121,7 @@ export class MysqlEngine implements Engine {
       conflictOf: (_, level = defaultLevel) => conflictOf(actual, level),
       refusalOf: (sql) => this.#refusalOf(sql),
       markWriter: isWriting ? undefined : () => link.send(asWriter.rename),
+      waitsForOwn: (other) => waitsForOwn(other, key),
       prepare: () => link.send(`XA END ${id}`).then(() => end('PREPARE')),
       // XA END fails after a deadlock.
       rollback: () =>
@@ -175,6 +176,30 @@ export class MysqlEngine implements Engine {
 
 /** The action in the fence row of a branch that has written. */
 const writerAction = ({ service }: Call): string => `${FENCE_ACTION}:${service}`
+
+/**
+ * MySQL does not say which XA id the holder of a lock has. But each branch has inserted its fence row, and the lock on
+ * that row appears in `data_locks` once somebody else has asked for it.
+ */
+async function waitsForOwn(link: Link, { xid, branchId }: BranchKey): Promise<boolean> {
+  const dirty = 'SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED'
+  const branches = `SELECT branch_id FROM ${FENCE_TABLE} WHERE xid = '${xid}' AND action_name LIKE '${FENCE_ACTION}%'`
+  const others = (await link.send(dirty, branches)).flat().filter((id) => id !== String(branchId))
+  if (others.length === 0) return false
+  // The status is not checked, because MySQL shows this lock as WAITING while its owner waits for another row.
+  const transactionsOf = (ids: unknown[]) => `SELECT engine_transaction_id FROM performance_schema.data_locks
+    WHERE object_name = '${FENCE_TABLE}' AND lock_mode = 'X,REC_NOT_GAP'
+      AND lock_data IN (${ids.map((id) => `'''${xid}'', ${id}'`)})`
+  const waits = await link.send(
+    dirty,
+    `${branches} FOR SHARE SKIP LOCKED`,
+    `SELECT 1 FROM performance_schema.data_lock_waits waits
+     JOIN performance_schema.data_locks held ON held.engine_lock_id = waits.blocking_engine_lock_id
+     WHERE held.lock_status = 'GRANTED' AND requesting_engine_transaction_id IN (${transactionsOf([branchId])})
+       AND blocking_engine_transaction_id IN (${transactionsOf(others)})`
+  )
+  return waits.length > 0
+}
 
 function conflictOf(actual: Level, asked: Level): string | undefined {
   if (isStronger(asked, actual))

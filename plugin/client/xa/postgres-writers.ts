@@ -8,15 +8,32 @@ import type { Call } from './engine.ts'
 const SECOND_WRITER = 'seata_second_writer'
 
 /** Each pair of numbers is the key of a lock. The numbers are positive, as pg_locks shows them. */
-function keysOf({ service, xid }: Call): Record<'open' | 'onlyWriter', string> {
+function keysOf({ service, xid }: Call): Record<'open' | 'onlyWriter' | 'member', string> {
   const digest = hash('sha256', service + xid, 'buffer')
-  const pair = (at: number) => `${digest.readUInt32BE(at) >>> 1}, ${digest.readUInt32BE(at + 4) >>> 1}`
-  return { open: pair(0), onlyWriter: pair(8) }
+  const pair = (of: Buffer, at: number) => `${of.readUInt32BE(at) >>> 1}, ${of.readUInt32BE(at + 4) >>> 1}`
+  return { open: pair(digest, 0), onlyWriter: pair(digest, 8), member: pair(hash('sha256', xid, 'buffer'), 0) }
 }
 
-/** Every branch shares this lock from its begin on. */
+/** From its begin on, a branch shares one lock with those of its service, and one with all of its transaction. */
 export function markSql(call: Call): string {
-  return `pg_advisory_xact_lock_shared(${keysOf(call).open})`
+  const { open, member } = keysOf(call)
+  return `pg_advisory_xact_lock_shared(${open}), pg_advisory_xact_lock_shared(${member})`
+}
+
+/**
+ * Whether the session `pid` waits for a row that a branch of the call's transaction holds. Only the first waiter of a
+ * row waits for its holder. The others wait for the first one's lock on the tuple.
+ */
+export function waitsForOwnSql(call: Call, pid: string): string {
+  return `WITH locks AS MATERIALIZED (SELECT * FROM pg_locks), waiters AS (
+    SELECT ${pid} AS pid UNION SELECT ahead.pid FROM locks own JOIN locks ahead USING (locktype, database, relation, page, tuple)
+    WHERE locktype = 'tuple' AND own.pid = ${pid} AND NOT own.granted AND ahead.granted
+  ) SELECT EXISTS (
+    SELECT FROM waiters JOIN locks wanted USING (pid) JOIN locks held USING (transactionid)
+      JOIN locks mark ON mark.virtualtransaction = held.virtualtransaction
+    WHERE NOT wanted.granted AND held.granted AND held.pid IS DISTINCT FROM ${pid}
+      AND mark.locktype = 'advisory' AND (mark.classid, mark.objid) = (${keysOf(call).member})
+  )`
 }
 
 /**

@@ -54,7 +54,7 @@ export async function openBank(t: TestContext, mode: Mode) {
   )
   const dispatcher = getGlobalDispatcher()
   t.teardown(() => setGlobalDispatcher(dispatcher))
-  // With XA, a repeated call can wait for the rows of its first attempt until `lockTimeout`, which gives another 503.
+  // With XA, a repeated call can wait for the rows of its first attempt for a second, until it is refused.
   // Nested calls multiply these waits.
   const maxRetries = mode === 'xa' ? 1 : 5
   const retry = interceptors.retry({ maxRetries, minTimeout: 1, statusCodes: [503], errorCodes: [] })

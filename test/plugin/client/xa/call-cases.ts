@@ -167,6 +167,19 @@ xaTest('SQL that would miss a write of its transaction is refused, in whichever 
   t.deepEqual(await database.entries(), [])
 })
 
+xaTest('no route invites the repeat of an order that waits for its own row', async (t, database) => {
+  const { services } = await startServices(t, database, 'orders', 'cart', 'stock')
+  const item = [2, '/independent', take(1)]
+  // Every route ignores the status of its calls. In the second order, the holder of the row is still open.
+  for (const steps of [[[1, '/', item, item]], [take(1), item]]) {
+    const headers = { steps: JSON.stringify(steps) }
+    const answer = await services[0]!.app.inject({ method: 'POST', url: '/', headers })
+    t.deepEqual([answer.statusCode, answer.headers['retry-after']], [500, undefined])
+    t.regex(answer.body, /one call for the whole cart/)
+  }
+  t.deepEqual(await database.stock(), [10, 10])
+})
+
 xaTest('other calls commit: after reads, to other services, without SQL, or if independent', async (t, database) => {
   const { order } = await startServices(t, database, 'orders', 'bills', 'bills', 'other', 'orders')
   const orders: [Step[], object?][] = [

@@ -28,6 +28,8 @@ xaTest(
     await new Function('app', 'pool', 'migrate', `return (async () => {${example}})()`)(app, plain, migrate)
     for (const order of ['1?card=expired', '2']) await app.inject({ method: 'POST', url: `/orders/${order}` })
     t.deepEqual(await stock(), [10, 9])
+    await app.inject({ method: 'POST', url: '/reservations', body: { items: [2, 1, 2] } })
+    t.deepEqual(await stock(), [9, 7])
     t.regex((await app.inject('/metrics/xa')).body, /TYPE seata_client_xa_prepared_branches gauge/)
   },
   'postgres'

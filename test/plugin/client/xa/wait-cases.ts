@@ -1,16 +1,53 @@
 // Requests that want the rows of XA branches.
+import { mock } from 'node:test'
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
 import { add, BROKEN, rowsOf, take, xaTest } from './harness.ts'
 
-xaTest('a second call or a step that needs a row of its own transaction is told so', async (t, { service, stock }) => {
-  const { api, pool, plain, begin, transactions, commit } = await service({ lockTimeout: 1000 })
-  const expected = { message: /deadlock across databases, or a second call/ }
-  const xid = await begin()
-  const call = () => api.join(xid, () => pool.query(take(1)), { independent: true })
-  await call()
-  await t.throwsAsync(call(), expected)
+xaTest('a call that waits for a row of its own transaction is refused', async (t, { service, blocked, stock }) => {
+  const [first, second] = [await service(), await service()]
+  const xid = await first.begin()
+  const call = ({ api, pool }: typeof first) => api.join(xid, () => pool.query(take(1)), { independent: true })
+  await call(first)
+  // Another buyer is ahead in the row's queue.
+  const buyer = first.commit(() => first.pool.query(take(1)))
+  await blocked()
+  await t.throwsAsync(call(second), { code: 'SEATA_STATEMENT_UNSUPPORTED', message: /one call for the whole cart/ })
+  await first.transactions.requests.commit(xid)
+  await buyer
+  t.deepEqual(await stock(), [8, 10])
+})
+
+xaTest('calls of one transaction go on waiting for the row of another', async (t, { service, blocked, stock }) => {
+  const { api, pool, begin, transactions, resource } = await service()
+  const asked = mock.method(resource as any, 'waitsForOwn').mock
+  const [other, xid] = [await begin(), await begin()]
+  const call = (of: string, work: () => unknown) => api.join(of, work, { independent: true })
+  await call(other, () => pool.query(take(1)))
+  await call(xid, () => pool.query(take(2)))
+  // The first one fails later, and so leaves the row to the second, which queues behind it.
+  const failing = t.throwsAsync(
+    call(xid, () => pool.query(take(1)).then(() => Promise.reject(BROKEN))),
+    { is: BROKEN }
+  )
+  await blocked()
+  const waiting = call(xid, () => pool.query(take(1)))
+  await blocked(2)
+  asked.resetCalls()
+  const askers = () => new Set(asked.calls.map((one: any) => one.arguments[0]))
+  await eventually(() => askers().size === 2, 'a question of each call')
+  // A later question could find the row with the first call.
+  asked.mockImplementation(async () => false)
+  t.deepEqual(new Set(await Promise.all(asked.calls.map(({ result }: any) => result))), new Set([false]))
+  await transactions.requests.commit(other)
+  await Promise.all([failing, waiting])
   await transactions.requests.commit(xid)
+  t.deepEqual(await stock(), [8, 9])
+})
+
+xaTest('a step that needs a row of its own transaction is told so', async (t, { service, stock }) => {
+  const { api, pool, plain, commit } = await service({ lockTimeout: 1000 })
+  const expected = { message: /deadlock across databases, or a second call or a step/ }
   const step = api.step('take', {
     fence: plain,
     effects: 'local',
@@ -21,7 +58,7 @@ xaTest('a second call or a step that needs a row of its own transaction is told 
     commit(() => pool.query(take(2)).then(() => step())),
     expected
   )
-  t.deepEqual(await stock(), [9, 10])
+  t.deepEqual(await stock(), [10, 10])
 })
 
 xaTest('a deadlock that the database cannot see ends with an error', async (t, { service }) => {
