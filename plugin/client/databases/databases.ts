@@ -1,6 +1,7 @@
 // The connections of one client. Automatic rollback, fences, messages and keys share them, for each pool of the app.
 
 import { invalidOption } from '../common/errors.ts'
+import { MAX_DEPTH } from '../transactions/writers.ts'
 import { Database } from './database.ts'
 import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
@@ -28,6 +29,11 @@ export interface Pools {
    * that transaction's rows.
    */
   readonly readers: Database
+  /**
+   * For joined requests while their usual pool is full, one for each depth of calls. The holders of one wait only for
+   * deeper calls, so services that call each other cannot deadlock.
+   */
+  readonly joined: readonly Database[]
 }
 
 const MAX_OWN_CONNECTIONS = 32
@@ -62,7 +68,8 @@ export class Databases {
         // Each request's step may hold one connection, and want another for a query of its own.
         spare: app.copy(app.size + 1, true),
         overflow: app.copy(ownSize(app.size), true),
-        readers: app.copy(ownSize(app.size), true)
+        readers: app.copy(ownSize(app.size), true),
+        joined: Array.from({ length: MAX_DEPTH }, () => app.copy(joinedSize(app.size), true))
       })
     return this.#byPool.get(original)!
   }
@@ -70,9 +77,13 @@ export class Databases {
   /** The pools of the application stay open. */
   async close(): Promise<void> {
     await Promise.allSettled(
-      [...this.#byPool.values()].flatMap(({ app, ...copies }) => Object.values(copies)).map((one) => one.close())
+      [...this.#byPool.values()].flatMap(({ app, ...copies }) => Object.values(copies).flat()).map((one) => one.close())
     )
   }
+}
+
+function joinedSize(size: number): number {
+  return Math.min(Math.max(2, Math.floor(size / 5)), MAX_OWN_CONNECTIONS)
 }
 
 /**

@@ -27,6 +27,7 @@ const COORDINATOR_LAG_MS = 150
 
 export class Launcher extends Scope {
   readonly isLauncher = true
+  awaitedPool: string | undefined
   labels: LabelSet | undefined
   readonly #timeout: number
   readonly #deadline: number
@@ -67,7 +68,8 @@ export class Launcher extends Scope {
   }
 
   #timedOut(): SeataError {
-    const delay = this.handler?.delay ? ` while ${this.handler.delay}` : ''
+    const cause = this.awaitedPool ? `it waited for ${this.awaitedPool}` : this.handler?.delay
+    const delay = cause ? ` while ${cause}` : ''
     return new SeataError('SEATA_TIMEOUT', `its timeout of ${this.#timeout} ms has passed${delay}`, { xid: this.xid })
   }
 

@@ -160,6 +160,8 @@ export interface ManagedTransaction extends Transaction {
   /** The method and URL pattern of the route in which the work runs, for warnings. */
   route: string | undefined
   handler: Handler | undefined
+  /** Describes the full pool for which the work waits, for the error of a timeout. */
+  awaitedPool?: string | undefined
   /** Makes the work rollback-only, because a part of it has failed. Only the app calls `setRollbackOnly`. */
   markFailed(cause: unknown): void
   /** Like `markFailed`, for work that may have left something. Then no caller may commit: see `forbidsCommit`. */

@@ -3,12 +3,16 @@
 // Seata's protocol has no prepare phase, so each request prepares its XA branch before it answers. Any other request
 // to the same service has another branch, and cannot see those rows until the commit. The names of the writers
 // therefore travel with calls and answers, and a service that finds its own name refuses SQL.
+// The same header tells a called service how deep it is among requests that hold connections: see `depth`.
 import { hash } from 'node:crypto'
 
 const NAME = /[\w-]+/g
 const NAME_LENGTH = 11
 /** Among the names: an earlier caller has passed on none, so others may have written too. */
 const UNKNOWN = 'and-unknown'
+/** Among the names. Clients that do not know it skip it, because it has not the length of a name. */
+const DEPTH = /\bdepth\.([2-9])\b/
+export const MAX_DEPTH = 3
 /** Further names are left out, so that the header stays below 2.4 KB. */
 export const MAX_WRITERS = 200
 
@@ -22,6 +26,13 @@ export class Writers {
   isIndependent = false
   /** This request has written. */
   hasOwnWrite = false
+  /** This request has used a pool in XA mode, so it may hold a connection during its calls. */
+  usesPool = false
+  /**
+   * 0 in a launcher, 1 in a joined request, and one more for each joined caller that uses a pool, up to MAX_DEPTH. Each
+   * depth has its own connections, so no request waits for one that its callers hold.
+   */
+  depth: number
   readonly #own: string
   /** Those that the caller has named, and those that the called services have. */
   #earlier: readonly string[]
@@ -29,6 +40,7 @@ export class Writers {
 
   constructor(own: string, isLauncher: boolean) {
     this.#own = own
+    this.depth = isLauncher ? 0 : 1
     this.#earlier = isLauncher ? [] : [UNKNOWN]
   }
 
@@ -44,6 +56,7 @@ export class Writers {
 
   noteCaller(header: unknown, isCallerOurs: boolean): void {
     this.#earlier = namesIn(isCallerOurs ? header : `${UNKNOWN},${header ?? ''}`)
+    if (this.depth > 0) this.depth = Math.min(Number(DEPTH.exec(String(header))?.[1] ?? 1), MAX_DEPTH)
   }
 
   noteAnswer(header: unknown): void {
@@ -56,7 +69,8 @@ export class Writers {
   }
 
   get forCall(): string {
-    return this.#listWith(this.#earlier)
+    const depth = Math.min(this.depth + Number(this.usesPool), MAX_DEPTH)
+    return [this.#listWith(this.#earlier), depth > 1 && `depth.${depth}`].filter(Boolean).join()
   }
 
   #listWith(more: readonly string[]): string {

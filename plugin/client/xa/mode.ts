@@ -1,4 +1,5 @@
 // Gives all code of a request the one connection of its branch.
+import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { SeataError } from '../common/errors.ts'
 import { type Database, type Session, WAIT_TIMEOUT_MS } from '../databases/database.ts'
@@ -9,7 +10,7 @@ import type { Borrowed, Mode } from '../wrapping/mode.ts'
 import { XaBranch } from './branch.ts'
 import type { Catalog } from './catalog.ts'
 import { type Branches, XaConnection } from './connection.ts'
-import type { Engine } from './engine.ts'
+import type { Engine, Link } from './engine.ts'
 import type { XaParts, XaResource } from './resource.ts'
 import { SharedConnection } from './shared-connection.ts'
 
@@ -83,6 +84,7 @@ export class XaMode implements Mode, Branches {
   }
 
   branchOf(transaction: ManagedTransaction): XaBranch {
+    transaction.writers.usesPool = true
     return transaction.openBranch(this, (owner) => new XaBranch(owner, this.#resource))
   }
 
@@ -91,7 +93,13 @@ export class XaMode implements Mode, Branches {
     if (transaction && !transaction.isEnded)
       return transaction.track(() => {
         const branch = this.branchOf(transaction)
-        return this.#lend(branch.connection ?? branch.adopt(this.#takeFor(branch)))
+        if (branch.connection) return this.#lend(branch.connection)
+        const owner = branch.transaction
+        if (!this.#resource.pools.app.isExhausted) return this.#lend(branch.adopt(this.#takeFor(branch)))
+        owner.awaitedPool = this.#fullPool
+        return this.#lend(branch.adopt(this.#takeFor(branch)))
+          .catch(this.#namePool)
+          .finally(() => (owner.awaitedPool = undefined))
       })
     const { app, spare, overflow } = this.#resource.pools
     if (this.#needsSpare()) return this.#lend(this.#take(spare))
@@ -132,29 +140,43 @@ export class XaMode implements Mode, Branches {
       try {
         // Avoids an `await` if it can, so that no other caller takes the last free connection first.
         const database = pool instanceof Promise ? await pool : pool
-        await database.withConnection(({ client }) => use(this.engine.link(client as object)))
+        const joined = database.isExhausted && this.#resource.pools.joined[transaction.writers.depth - 1]
+        await this.#useFirst(joined ? [database, joined] : [database], use)
       } finally {
         this.#takenByBranches--
       }
     })
   }
 
-  /** Takes a connection from whichever pool has one first. */
   #take(...pools: Database[]): SharedConnection {
-    let offers = 0
-    return new SharedConnection(async (use) => {
-      const offer = async ({ client }: Session) => offers++ === 0 && use(this.engine.link(client as object))
-      await Promise.any(pools.map((pool) => pool.withConnection(offer))).catch(({ errors }) =>
-        Promise.reject(errors[0])
-      )
-    })
+    return new SharedConnection((use) => this.#useFirst(pools, use))
+  }
+
+  /** Uses a connection from whichever pool has one first, and resolves when that use has ended. */
+  async #useFirst(pools: Database[], use: (link: Link) => Promise<void>): Promise<void> {
+    let using: Promise<void> | undefined
+    const offer = async ({ client }: Session) => !using && (using = use(this.engine.link(client as object)))
+    await Promise.any(pools.map((pool) => pool.withConnection(offer))).catch(({ errors }) => Promise.reject(errors[0]))
+    await using
+  }
+
+  get #fullPool(): string {
+    const { id, pools } = this.#resource
+    return `the pool of ${withoutLogin(id)}, whose ${pools.app.size} connections are all taken`
+  }
+
+  /** A driver with a limit of its own for the wait, such as `connectionTimeoutMillis`, does not name the pool. */
+  readonly #namePool = (error: unknown): never => {
+    if (error instanceof Error && !(error instanceof SeataError) && this.#resource.pools.app.isExhausted)
+      error.message += ` (while waiting for ${this.#fullPool})`
+    throw error
   }
 
   async #lend(shared: SharedConnection): Promise<Borrowed> {
     const letGo = shared.use()
     try {
       const link = await withDeadline(this.#parts.clock, WAIT_TIMEOUT_MS, shared.link, () => {
-        const text = `no connection to the database became free within ${WAIT_TIMEOUT_MS} ms: the pool is too small, or its users wait for a row`
+        const text = `no connection became free within ${WAIT_TIMEOUT_MS} ms in ${this.#fullPool}: the pool is too small, or its users wait for a row`
         throw new SeataError('SEATA_LOCK_CONFLICT', text, { xid: this.current()?.xid })
       })
       return { connection: link.connection, interceptor: new XaConnection(link, this, shared) }

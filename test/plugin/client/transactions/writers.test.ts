@@ -22,6 +22,17 @@ test('a service finds its name in a request and in an answer', (t) => {
   }
 })
 
+test('the depth grows with each joined caller that uses a pool, up to its limit', (t) => {
+  let from = new Writers(caller, true)
+  const depths = [true, false, true, true, true].map((usesPool) => {
+    from.usesPool = usesPool
+    const next = new Writers(own, false)
+    next.noteCaller(from.forCall, true)
+    return (from = next).depth
+  })
+  t.deepEqual([depths, from.forAnswer], [[1, 1, 2, 3, 3], ''])
+})
+
 test('limit: a header keeps its size, and has nothing but names', (t) => {
   const writers = new Writers(own, false)
   writers.noteCaller(`\r\nx: <a>, ${'a'.repeat(5_000)}`, true)

@@ -180,6 +180,37 @@ xaTest('no route invites the repeat of an order that waits for its own row', asy
   t.deepEqual(await database.stock(), [10, 10])
 })
 
+xaTest('a call gets a connection whatever its callers hold, also three calls deep', async (t, database) => {
+  const { app } = await createService(t, `127.0.0.1:${database.port}`, { trust: () => true })
+  const pool = app.seata.xa(database.pool(2))
+  // No request calls on before two of its depth hold a connection, which is all that this depth can get.
+  const depths = [0, 1, 2, 3].map(() => ({ count: 0, full: Promise.withResolvers<void>() }))
+  let id = 0
+  app.post<{ Params: { depth: string } }>(
+    '/:depth',
+    { config: { transaction: { timeout: HOUR_MS } } },
+    async ({ params }) => {
+      const depth = Number(params.depth)
+      const one = await connect(pool)
+      try {
+        if (++depths[depth]!.count === 2) depths[depth]!.full.resolve()
+        await depths[depth]!.full.promise
+        if (depth === 3) await one.query(add(++id))
+        else await app.inject({ method: 'POST', url: `/${depth + 1}`, headers: app.seata.headers() })
+        return ''
+      } finally {
+        one.release()
+      }
+    }
+  )
+  const answers = await Promise.all([1, 2, 3].map(() => app.inject({ method: 'POST', url: '/0' })))
+  t.deepEqual(
+    answers.map(({ statusCode }) => statusCode),
+    [200, 200, 200]
+  )
+  t.deepEqual(await database.entries(), [1, 2, 3])
+})
+
 xaTest('other calls commit: after reads, to other services, without SQL, or if independent', async (t, database) => {
   const { order } = await startServices(t, database, 'orders', 'bills', 'bills', 'other', 'orders')
   const orders: [Step[], object?][] = [

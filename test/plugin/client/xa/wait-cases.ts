@@ -136,6 +136,23 @@ xaTest(
   }
 )
 
+xaTest('an error that a full pool has caused names the pool', async (t, { service, dialect }) => {
+  const { api, pool, plain, onConnection, transactions, commit } = await service({ size: 1, resourceId: 'stock' })
+  const message = /the pool of stock, whose 1 connections are all taken/
+  await onConnection(async () => {
+    const late = api.transaction({}, ({ xid }) => {
+      const waiting = pool.query(take(1))
+      setImmediate(() => transactions.timeOut(xid))
+      return waiting
+    })
+    const errors = [await late.catch((error) => error)]
+    if (dialect === 'postgres') plain.options.connectionTimeoutMillis = 1
+    else plain.pool.config.waitForConnections = false
+    errors.push(await commit(() => pool.query(take(1))).catch((error) => error))
+    for (const error of errors) t.regex(error.message, message)
+  })
+})
+
 xaTest('nor its second call, which goes to another replica', async (t, { service, blocked, stock }) => {
   const [first, second] = [await service(), await service({ size: 1 })]
   const xid = await first.begin()
