@@ -5,25 +5,20 @@ import type { Clock } from '../../../tc-core/base/runtime.ts'
 const ASK_EVERY_MS = 750
 
 /**
- * Asks again and again while `running` lasts, because the row may have another holder first. A question that fails, as
- * for a missing privilege, leaves the wait as it is.
+ * Asks again and again, because the row may have another holder first. A question that fails, as for a missing
+ * privilege, leaves the wait as it is. Returns a function that stops the questions.
  */
-export function watchWait<T>(
-  clock: Clock,
-  running: Promise<T>,
-  waitsForOwn: () => Promise<boolean>,
-  onFound: () => void
-): Promise<T> {
-  let isRunning = true
+export function watchWait(clock: Clock, waitsForOwn: () => Promise<boolean>, onFound: () => void): () => void {
+  let isStopped = false
   const ask = async () => {
     const isFound = await waitsForOwn().catch(() => false)
-    if (!isRunning) return
+    if (isStopped) return
     if (isFound) onFound()
     else stopTimer = clock.timer(ASK_EVERY_MS, ask)
   }
   let stopTimer = clock.timer(ASK_EVERY_MS, ask)
-  return running.finally(() => {
-    isRunning = false
+  return () => {
+    isStopped = true
     stopTimer()
-  })
+  }
 }
