@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
-import { ForeignBranches, MAX_NAMED } from '../../../../plugin/client/transactions/foreign-branches.ts'
+import { ForeignBranches, MAX_NAMED, parseNaming } from '../../../../plugin/client/transactions/foreign-branches.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { freePort } from '../../../support/ports.ts'
@@ -219,4 +219,9 @@ test('the check waits for an XA branch that is being given up, but not for ever'
     const finding = await new ForeignBranches({ xid: 'x', isLauncher: true }, coordinator).findLasting()
     t.deepEqual([finding, total], [expected, waited])
   }
+})
+
+test('only ids are taken from an answer, because they go into the commit request', (t) => {
+  t.deepEqual(parseNaming(`only,7,work=x,,8;9,${'1'.repeat(20)},10`), { ids: ['7', '10'], forbidsOthers: true })
+  t.deepEqual(parseNaming('7,only'), { ids: ['7'], forbidsOthers: false })
 })
