@@ -3,7 +3,7 @@ import test from 'ava'
 import { Context } from '../../../../plugin/client/transactions/context.ts'
 
 test('a suspended transaction counts as suspended only until it ends', (t) => {
-  const context = new Context()
+  const context = new Context<any>()
   const outer = { xid: 'outer', isEnded: false }
   const inner = { xid: 'inner', isEnded: false }
   const place = context.within({ suspended: [outer, inner] }, () => context.place())
