@@ -21,6 +21,7 @@ import type { Config } from '../config/config.ts'
 import type { HttpAddress } from '../http/http-address.ts'
 import type { AtGateway } from '../problems/finding.ts'
 import type { Keys } from '../security/access/keys.ts'
+import type { LogoutPlaces } from '../security/access/shared-logouts.ts'
 import type { RouteRecorders } from './change.ts'
 
 /** The health of a gateway's links to nodes. */
@@ -68,6 +69,7 @@ export interface Backend {
   /** Returns the address of a node's HTTP server. The field is null if there are no nodes in other processes. */
   readonly httpOf: ((node: string) => string | undefined) | null
   readonly families: readonly Family[]
+  readonly logoutStore: LogoutPlaces['store']
   /** What operators can see and do. Default: ClusterOperations, which knows only our own nodes. */
   operations?(options: ClusterOperationsOptions): Operations
   /** One list for each upstream of Java servers. */

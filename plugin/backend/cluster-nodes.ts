@@ -54,6 +54,7 @@ export function clusterBackend(options: ClusterOptions, links = new Links(linksO
     gateways: () => links.gateways,
     store: `nodes ${config.nodes}`,
     httpOf: (node) => links.httpOf(node),
+    logoutStore: 'nodes',
     local: null,
     nodes: () => links.state.map((link) => ({ ...link, http: links.httpOf(link.node) })),
     leaders: () => links.leaders,

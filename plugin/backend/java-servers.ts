@@ -57,6 +57,7 @@ export function withJavaServers(own: NodesBackend | null, { config, logger, meta
     families: [...(own?.families ?? []), ...upstreams.loadControl.families('java')],
     operations: (options) => operationsWithJava(upstreams, javaTransactions, options),
     javaTransactions,
+    logoutStore: own?.logoutStore ?? null,
     local: own?.local ?? null,
     servesAnyway: () => (own ? (own.servesAnyway?.() ?? own.troubles().length === 0) : true),
     // The groups of Java servers need no nodes.

@@ -47,6 +47,7 @@ export function localBackend({ config, logger, metadata, tracing, audit }: Local
       return node.store
     },
     httpOf: null,
+    logoutStore: node.notes,
     local: {
       get health() {
         return node.health

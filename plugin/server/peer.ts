@@ -35,9 +35,10 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   const name = randomName(config.name)
   const stopping = new AbortController()
   // Without a cluster key, a random one keeps all links out until the shared key has been read from the store.
-  let key = config.clusterKey || randomKey()
+  const firstKey = config.clusterKey || randomKey()
+  let key = firstKey
   const linkKey = () => key
-  options.keys.useStored(linkKey)
+  options.keys.useStored(linkKey, () => key !== firstKey)
   // Without a cluster key, nothing else would protect the node's routes.
   const privateTls = config.clusterKey === '' ? new PrivateTls(linkKey) : null
   const tunnels = new Tunnels(transientName(name), config, logger)
@@ -64,7 +65,8 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     node.health.members.flatMap((one) => (one.up ? [] : `no link to ${one.name} at ${tunnels.tried(one)}`))
   const troubles = () => {
     const all = peer.troubles()
-    return all.length > 0 ? [...all, ...failedLinks()] : []
+    // Until it has joined, the node does not say that it waits for its store.
+    return all.length > 0 ? [...new Set([storage.failure?.message ?? [], all, failedLinks()].flat())] : []
   }
 
   let opening: Promise<void> | undefined
@@ -81,6 +83,7 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
   return {
     ...cluster,
     store: storage.url,
+    logoutStore: storage.lane('notes'),
     atGateway: wiring.atGateway,
     families: [...cluster.families, ...opened.families],
     seataServer: tunnels.seataServer,

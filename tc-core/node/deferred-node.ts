@@ -8,7 +8,7 @@ import type { TableHomes } from '../homes/table-homes.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import type { GroupRecord } from '../link/group-state.ts'
 import { troublesOf } from '../replica/common/fragment-health.ts'
-import { kindOfError, type Storage } from '../storage/common/port.ts'
+import { kindOfError, type Lane, type Storage } from '../storage/common/port.ts'
 import { type NodeHealth, SingleNode, type SingleNodeOptions } from './single-node.ts'
 import { LEFT_TO_OTHER } from './vacancy.ts'
 
@@ -29,6 +29,13 @@ export class DeferredNode implements Upstream {
     change: async (change) => (await this.#opened()).groups.change(change),
     openTransactions: async (groups) => (await this.#opened()).groups.openTransactions(groups)
   }
+
+  /** For notes that belong to no fragment. These calls fail until the store is open. */
+  readonly notes: Pick<Lane, 'get' | 'set'> = {
+    get: async (key) => this.#notesLane().get(key),
+    set: async (key, value) => this.#notesLane().set(key, value)
+  }
+  #notes: Lane | undefined
 
   constructor(options: SingleNodeOptions & { readonly kv: string }) {
     this.#options = options
@@ -58,6 +65,7 @@ export class DeferredNode implements Upstream {
       throw error
     }
     this.#leftToOther = null
+    this.#notes = undefined
     if (signal.aborted) return node.stop(0)
     node.downstream = this.downstream
     this.#node = node
@@ -66,6 +74,12 @@ export class DeferredNode implements Upstream {
 
   get #trouble(): string {
     return this.#failure?.message ?? (this.waitsBesideOther ? LEFT_TO_OTHER : 'the store is being opened')
+  }
+
+  #notesLane(): Lane {
+    this.#notes ??= (this.#node ?? this.#leftToOther)?.lane('notes')
+    if (!this.#notes) throw new Error(this.#trouble)
+    return this.#notes
   }
 
   async #opened(): Promise<SingleNode> {

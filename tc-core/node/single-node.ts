@@ -12,7 +12,7 @@ import { type TableHomes, tableHomes } from '../homes/table-homes.ts'
 import type { Client, Downstream, LinkRequest, Upstream } from '../link/contract.ts'
 import { withRoom } from '../link/room.ts'
 import type { FragmentHealth } from '../replica/common/fragment-health.ts'
-import type { Storage } from '../storage/common/port.ts'
+import type { Lane, Storage } from '../storage/common/port.ts'
 import { openToServe } from '../storage/durability.ts'
 import { deferredCalls } from './deferred-calls.ts'
 import { GroupKeeper } from './group-keeper.ts'
@@ -206,6 +206,11 @@ export class SingleNode implements Upstream {
   /** Another process has taken the lead. */
   get isDeposed(): boolean {
     return this.#fragments[0]!.isDeposed
+  }
+
+  /** A lane of the store, for keys that belong to no fragment. */
+  lane(name: string): Lane {
+    return this.#storage.lane(name)
   }
 
   get whyNotDurable(): string | null {

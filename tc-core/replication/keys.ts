@@ -11,6 +11,7 @@
 // The store also has these keys of the whole cluster:
 //   {cluster:meta}:e:<index>           the cluster log, which is never trimmed
 //   {cluster:meta}:link-key            the key with which peers authenticate each other if they have no cluster key
+//   {cluster:meta}:logouts             the logins to the console that a logout has ended
 //   {cluster:meta}:…                   the ids, marks and roll calls that the methods below describe
 //   {cluster:groups}:e:<index>         the log of groups that have moved from or to Java servers; never trimmed
 //   {cluster:live}:<node>              the heartbeat of a node

@@ -7,6 +7,9 @@ import { accessFile, PASSWORD } from '../plugin/security/access-files.ts'
 import { startApp } from '../support/app.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
+import { freePort } from '../support/ports.ts'
+import { ServerProcess } from '../support/processes.ts'
+import { SqlServer } from '../support/sql-server.ts'
 import { closeBrowser, open, violations } from './browser.ts'
 import { RESOURCE, startCoordinator } from './coordinator.ts'
 
@@ -101,4 +104,41 @@ test.serial('without users, the page names the command, whose link logs in and l
   await page.getByText('kim', { exact: true }).waitFor()
   await page.getByRole('heading', { name: 'Overview' }).waitFor()
   t.is(page.url(), `${app.seata.routesUrl}/ui/#/overview`)
+  await page.goto(`${page.url()}?ticket=another`)
+  await page.getByText('This link is wrong, or has expired. You are still logged in as kim.').waitFor()
+})
+
+test.serial('a login outlasts a restart without the database, and a logout that is not stored says so', async (t) => {
+  const database = await SqlServer.start(t, 'PostgreSQL')
+  const [kv, port] = [await database.createDatabase(), String(await freePort())]
+  const start = ['start', '--kv', kv, '--access', accessFile(t), '--port', '0', '--http-port', port]
+  const first = new ServerProcess(t, start)
+  await first.ready()
+  const url = `http://127.0.0.1:${port}/ui/`
+  const [link] = await runCommand(['console', '--at', `127.0.0.1:${port}`, '--by', 'kim'])
+  const { page } = await open(t, url)
+  await page.getByLabel('Username').fill('oleg')
+  await page.getByLabel('Password').fill(PASSWORD)
+  await page.keyboard.press('Enter')
+  await page.getByText('No problems').waitFor()
+
+  await first.kill('SIGTERM')
+  await database.kill()
+  const second = new ServerProcess(t, start)
+  await page
+    .getByRole('alert')
+    .getByText(/This server is not ready.*ECONNREFUSED/)
+    .waitFor()
+  const { page: other } = await open(t, link!, { locale: 'zh-CN' })
+  await other.getByText(/会自动为你登录。 此服务器尚未就绪/).waitFor()
+  await database.start()
+  await second.ready()
+  await page.getByText('No problems').waitFor()
+  await page.getByTitle('oleg: Operator').waitFor()
+  await other.getByText('kim', { exact: true }).waitFor()
+
+  await database.kill()
+  await page.getByRole('button', { name: 'Log out' }).click()
+  await page.getByText('A copy of its cookie may still work.').waitFor()
+  await t.notThrowsAsync(page.getByLabel('Username').waitFor())
 })

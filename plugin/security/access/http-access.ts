@@ -11,11 +11,12 @@ import type { Door } from '../../config/options/open.ts'
 import { type Caller, PAGE_HEADER, ROLES, SERVICE, setCaller } from '../../http/caller.ts'
 import { refusedRequest, routeOf } from '../../http/route-name.ts'
 import { type Need, needOf } from '../../http/route-options.ts'
-import { Identities, type Identity } from './identity.ts'
+import { Identities, type Identity, UNSURE } from './identity.ts'
 import type { Keys } from './keys.ts'
 import type { KnownHosts } from './known-hosts.ts'
 import { loginRoutes, TOKEN_OF_NOBODY } from './login-routes.ts'
 import type { Policy } from './policy.ts'
+import type { SharedLogouts } from './shared-logouts.ts'
 import { ownerOf } from './socket-owner.ts'
 
 /** How often the reader of an event stream is checked again (ms). */
@@ -24,6 +25,7 @@ const RECHECK_MS = 5_000
 export interface HttpAccessOptions {
   readonly policy: Policy
   readonly keys: Keys
+  readonly logouts: SharedLogouts
   readonly hosts: KnownHosts
   /** Whether credentials are refused on connections without TLS. */
   readonly needsTls: boolean
@@ -44,6 +46,7 @@ const OTHER_USER: Refusal = {
   error:
     "this needs a login or a token, because only root and the server's user need none on its machine. Run commands as one of them, or list this route group in the option open"
 }
+const NOT_READY = 'This server is not ready, and cannot check logins before it has read its store'
 const NOT_ENCRYPTED: Refusal = {
   status: 400,
   error:
@@ -53,15 +56,13 @@ const NOT_ENCRYPTED: Refusal = {
 export class HttpAccess {
   readonly #options: HttpAccessOptions
   readonly #identities: Identities
+  /** What is wrong with this process, as `/health` says it. */
+  troubles: () => readonly string[] = () => []
 
   constructor(options: HttpAccessOptions) {
-    const { policy, keys, cluster } = options
+    const { policy, keys, logouts, cluster } = options
     this.#options = options
-    this.#identities = new Identities(
-      () => policy.rules,
-      () => keys.accepted,
-      cluster
-    )
+    this.#identities = new Identities(() => policy.rules, keys, logouts, cluster)
   }
 
   /** Refuses requests to the routes of this scope before their bodies are read. Call this before they are added. */
@@ -69,10 +70,23 @@ export class HttpAccess {
     scope.addHook('onRequest', (request, reply) => this.#check(request, reply, scope.prefix))
   }
 
-  readonly routes = (scope: FastifyInstance) => loginRoutes(scope, { ...this.#options, identities: this.#identities })
+  readonly routes = (scope: FastifyInstance) =>
+    loginRoutes(scope, {
+      ...this.#options,
+      identities: this.#identities,
+      needsKey: async (_request, reply) => (this.#options.keys.areComplete ? undefined : this.#sendNotReady(reply))
+    })
+
+  /** The caller is unknown, and so learns only what `/health` would tell anybody. */
+  #sendNotReady(reply: FastifyReply): FastifyReply {
+    const reasons = this.#options.policy.isOpen('health') ? this.troubles() : []
+    const error = `${NOT_READY}: ${reasons.join('; ') || 'its log says why'}`
+    return reply.code(503).header('cache-control', 'no-store').header('retry-after', 1).send({ error, reasons })
+  }
 
   async #check(request: FastifyRequest, reply: FastifyReply, prefix: string): Promise<FastifyReply | undefined> {
-    const caller = await this.#identities.find(request)
+    const found = await this.#identities.find(request)
+    const caller = found === UNSURE ? null : found
     const refusal = await this.#refusalOf(request, caller)
     if (!refusal) {
       if (caller) setCaller(request, caller)
@@ -80,6 +94,7 @@ export class HttpAccess {
       return undefined
     }
     const { status, ...body } = refusal
+    if (status === 401 && found === UNSURE) return this.#sendNotReady(reply)
     this.#options.audit.record({ ...refusedRequest(request, prefix, body.error), who: caller?.name ?? '' })
     reply.code(status).header('cache-control', 'no-store')
     if (status === 401) reply.header('www-authenticate', 'Bearer')
@@ -129,7 +144,8 @@ export class HttpAccess {
     // A signature expires after a minute, but its key stays valid.
     if (caller?.isSigned) return
     const stop = every(backgroundClock, RECHECK_MS, async () => {
-      const now = await this.#identities.find(request)
+      const found = await this.#identities.find(request)
+      const now = found === UNSURE ? null : found
       if (now?.role !== caller?.role || (await this.#refusalOf(request, now))) reply.raw.destroy()
     })
     // The caller may have left while the login was checked.

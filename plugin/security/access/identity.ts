@@ -5,10 +5,12 @@ import { RateLimited } from '../../../tc-core/base/logger.ts'
 import { type Caller, signedCaller } from '../../http/caller.ts'
 import { cookiesOf, SESSION_COOKIE } from './cookies.ts'
 import { type Claims, unverified } from './jwt.ts'
+import type { Keys } from './keys.ts'
 import { namingServerUser } from './naming-server-token.ts'
 import { Provider, roleOf } from './oidc.ts'
 import { type HttpRules, type Oidc, sameText, type User } from './schema.ts'
-import { Sessions } from './sessions.ts'
+import { loginIdOf, Sessions } from './sessions.ts'
+import type { SharedLogouts } from './shared-logouts.ts'
 import { findToken, TOKEN_PREFIX } from './tokens.ts'
 
 export interface Identity extends Caller {
@@ -18,19 +20,26 @@ export interface Identity extends Caller {
   readonly isSigned?: true
 }
 
+/** The request has a credential that this process cannot judge before it has read the store. */
+export const UNSURE = 'unsure'
+type Found<Who> = Who | typeof UNSURE | null
+
+type KeyRing = Pick<Keys, 'accepted' | 'areComplete'>
+
 export class Identities {
   readonly #rules: () => HttpRules
-  readonly #keys: () => readonly string[]
+  readonly #keys: KeyRing
+  readonly #logouts: SharedLogouts
   readonly sessions: Sessions
   /** Rate-limited, because anonymous callers can cause these log lines. */
   readonly #refusalLog = new RateLimited()
   #provider: { readonly of: Oidc; readonly provider: Provider } | undefined
 
-  /** @param keys the keys that are accepted */
-  constructor(rules: () => HttpRules, keys: () => readonly string[], cluster: string) {
+  constructor(rules: () => HttpRules, keys: KeyRing, logouts: SharedLogouts, cluster: string) {
     this.#rules = rules
     this.#keys = keys
-    this.sessions = new Sessions(keys, cluster)
+    this.#logouts = logouts
+    this.sessions = new Sessions(() => keys.accepted, cluster)
   }
 
   /** The provider of OpenID Connect; null if none is configured. */
@@ -42,29 +51,31 @@ export class Identities {
   }
 
   /** Identifies the caller. Resolves with null if the request has no valid credentials. */
-  async find(request: FastifyRequest): Promise<Identity | null> {
+  async find(request: FastifyRequest): Promise<Found<Identity>> {
     const signed = this.#ofKey(request)
     if (signed) return { ...signed, isSigned: true }
     const token = tokenOf(request)
     const owner = token !== '' && (await this.#ofToken(request, token))
-    if (owner) return owner
+    if (owner && owner !== UNSURE) return owner
+    let isUnsure = owner === UNSURE || (!this.#keys.areComplete && hasSignature(request))
     // Try the cookies even if there is an Authorization header, which may belong to a proxy in front of the pages.
     for (const { value } of cookiesOf(request, SESSION_COOKIE)) {
       const caller = await this.#ofSession(value)
-      if (caller) return { ...caller, isCookie: true }
+      if (caller === UNSURE) isUnsure = true
+      else if (caller) return { ...caller, isCookie: true }
     }
-    return null
+    return isUnsure ? UNSURE : null
   }
 
   #ofKey(request: FastifyRequest): Caller | null {
-    for (const key of this.#keys()) {
+    for (const key of this.#keys.accepted) {
       const caller = signedCaller(key, request)
       if (caller) return caller
     }
     return null
   }
 
-  async #ofToken(request: FastifyRequest, token: string): Promise<Caller | null> {
+  async #ofToken(request: FastifyRequest, token: string): Promise<Found<Caller>> {
     const { tokens = [], oidc } = this.#rules()
     if (token.startsWith(TOKEN_PREFIX)) return callerOf(findToken(tokens, token))
     const { algorithm } = await unverified(token)
@@ -91,13 +102,21 @@ export class Identities {
 
   /** Seata's naming server has one user, who may do what its pages offer. */
   async #ofNamingServer(request: FastifyRequest): Promise<Caller | null> {
-    const name = await namingServerUser(this.#keys(), request)
+    const name = await namingServerUser(this.#keys.accepted, request)
     return name === null ? null : { name: name || 'naming server', role: 'operator' }
   }
 
-  async #ofSession(text: string): Promise<Caller | null> {
+  async #ofSession(text: string): Promise<Found<Caller>> {
+    // The key may arrive while the token is read.
+    const hasAllKeys = this.#keys.areComplete
     const claims = await this.sessions.read('session', text)
-    return claims && this.ofClaims(claims)
+    if (!claims) return hasAllKeys ? null : UNSURE
+    const caller = this.ofClaims(claims)
+    if (!caller) return null
+    // Seata's clients never log out, and must find their servers during an outage of the store too.
+    const isKnown = claims.via === 'client' || (await this.#logouts.knowsSince(Number(claims.iat ?? 0) * 1_000))
+    if (this.#logouts.has(loginIdOf(text), Number(claims.exp))) return null
+    return isKnown ? caller : UNSURE
   }
 
   /** Returns null if the user or token of a login is gone, or has another secret now. */
@@ -134,9 +153,13 @@ export class Identities {
   }
 }
 
-function tokenOf({ headers: { authorization = '' } }: FastifyRequest): string {
+function hasSignature({ headers: { authorization = '' } }: FastifyRequest): boolean {
+  return authorization.startsWith('Seata ')
+}
+
+function tokenOf(request: FastifyRequest): string {
   // A signature that no key explains is no token either.
-  return authorization.startsWith('Seata ') ? '' : authorization.replace(/^Bearer /i, '')
+  return hasSignature(request) ? '' : (request.headers.authorization ?? '').replace(/^Bearer /i, '')
 }
 
 function callerOf(entry: Caller | undefined): Caller | null {

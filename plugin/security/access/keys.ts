@@ -12,6 +12,7 @@ export class Keys {
   #ofRun: string
   readonly #logger: Logger
   #stored: Secret = ''
+  #hasReadStored = () => true
   /** The keys in the files, by port. */
   readonly #filed = new Map<number, string>()
   readonly #temporaryFiles: string[] = []
@@ -27,17 +28,23 @@ export class Keys {
     return this.#configured.length > 0
   }
 
+  /** False while a peer has not read its key. It can then neither judge a login, nor sign one for all peers. */
+  get areComplete(): boolean {
+    return this.hasClusterKey || this.#hasReadStored()
+  }
+
   /** The first one signs logins, so the order puts the keys first that reach furthest and last longest. */
   get accepted(): readonly string[] {
     if (this.hasClusterKey) return this.#configured
-    return [secretOf(this.#stored), ...this.#filed.values(), this.#ofRun].filter((key) => key)
+    return [this.areComplete ? secretOf(this.#stored) : '', ...this.#filed.values(), this.#ofRun].filter((key) => key)
   }
 
   /** The key with which this process signs its requests to other processes. */
   readonly shared = (): string => this.#configured[0] ?? (secretOf(this.#stored) || this.#ofRun)
 
   /** Adds the key that peers have in their store. */
-  useStored(key: Secret): void {
+  useStored(key: Secret, hasRead = () => true): void {
+    this.#hasReadStored = hasRead
     this.#stored = key
   }
 

@@ -13,6 +13,7 @@ import { TransactionsPage } from './pages/transactions.js'
 import { Notice } from './parts/basic.js'
 import { html, valueTo } from './parts/html.js'
 import { LoginForm } from './parts/login-form.js'
+import { LoginNotice } from './parts/login-notice.js'
 import { Outage } from './parts/outage.js'
 import { SearchBox } from './parts/search-box.js'
 import { loginWanted, logOut } from './server/login.js'
@@ -68,7 +69,7 @@ export function Shell() {
     ${isStillIn && loginWanted.value === null && html`<p class="outage" role="alert">${t('logout.failed')}</p>`}
     ${loginWanted.value === null && html`<${Outage} page=${page} />`}
     <main id="main" ref=${main} tabindex="-1" aria-label=${title}>
-      ${loginWanted.value === null ? html`<${Content} key=${`${page}/${id}`} page=${page} id=${id} />` : html`<${LoginForm} />`}
+      ${loginWanted.value === null ? html`<${LoginNotice} /><${Content} key=${`${page}/${id}`} page=${page} id=${id} />` : html`<${LoginForm} />`}
     </main>
     <footer class="quiet small-text">${t('independent')}</footer>
   `

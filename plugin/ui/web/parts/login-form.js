@@ -1,27 +1,30 @@
 // The login, in place of a page.
 import { useState } from 'preact/hooks'
-import { logIn, logInElsewhere, loginWanted } from '../server/login.js'
-import { link, route } from '../state/route.js'
-import { t } from '../texts/text.js'
+import { logIn, logInElsewhere, loginWanted, reasonIn } from '../server/login.js'
+import { go, link, route } from '../state/route.js'
+import { fromServer } from '../texts/server-text.js'
+import { t, visible } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { html } from './html.js'
+import { LoginNotice } from './login-notice.js'
 
-/** The reasons why a login at the provider or with a link can fail, as the URL names them. */
-const PROBLEMS = /** @type {const} */ (['no-role', 'late', 'failed', 'link'])
-
-function problemOfAddress() {
-  const problem = PROBLEMS.find((one) => one === route.value.query.get('login'))
-  return problem === undefined ? '' : t(`login.${problem}`)
+/** @param {Response} answer */
+async function problemIn(answer) {
+  if (answer.ok) return ''
+  if (answer.status === 429) return t('login.wait', { seconds: Number(answer.headers.get('retry-after')) })
+  if (answer.status === 503) return `${t('login.later')} ${visible(fromServer(await reasonIn(answer)))}`
+  return t(answer.status === 401 ? 'login.wrong' : 'login.failed')
 }
 
 export function LoginForm() {
   const ways = loginWanted.value ?? []
   const [busy, setBusy] = useState(false)
-  const [problem, setProblem] = useState(problemOfAddress)
+  const [problem, setProblem] = useState('')
   /** @param {() => Promise<string>} work resolves with the problem */
   const run = async (work) => {
     setBusy(true)
     setProblem('')
+    if (route.value.query.has('login')) go(link('overview'), { replace: true })
     setProblem(await work().catch(() => t('error.offline')))
     setBusy(false)
   }
@@ -29,18 +32,15 @@ export function LoginForm() {
     event.preventDefault()
     const { username, password } = event.target.elements
     run(async () => {
-      const { status, wait } = await logIn(username.value, password.value)
-      if (status === 200) {
-        if (route.value.query.has('login')) history.replaceState(null, '', link('overview'))
-        location.reload()
-        return ''
-      }
-      return status === 429 ? t('login.wait', { seconds: wait }) : status === 401 ? t('login.wrong') : t('login.failed')
+      const answer = await logIn(username.value, password.value)
+      if (answer.ok) location.reload()
+      return problemIn(answer)
     })
   }
-  const goElsewhere = () => run(async () => ((await logInElsewhere()) ? '' : t('login.failed')))
+  const goElsewhere = () => run(() => logInElsewhere().then(problemIn))
   return html`<section class="login">
     <h1>${t('login')}</h1>
+    <${LoginNotice} />
     ${problem !== '' && html`<${Notice} tone="bad">${problem}<//>`}
     ${ways.includes('link') && html`<p>${t('login.command')}</p><pre>fastify-seata console</pre>`}
     ${

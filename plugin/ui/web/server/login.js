@@ -1,6 +1,6 @@
 // Logins: whether the server wants one, and how to get in and out.
 import { signal } from '@preact/signals'
-import { link, parseRoute } from '../state/route.js'
+import { link, parseRoute, route } from '../state/route.js'
 import { settings } from './settings.js'
 
 /**
@@ -10,6 +10,10 @@ import { settings } from './settings.js'
 
 /** Set when the server refuses to answer without a login. */
 export const loginWanted = signal(/** @type {readonly WayIn[] | null} */ (null))
+
+/** Why the server cannot check the link in the address yet: its words, or none if it does not answer. */
+export const linkTrouble = signal(/** @type {string | null} */ (null))
+const LINK_AGAIN_MS = 2_000
 
 /** @type {readonly Role[]} */
 const ROLES = ['viewer', 'operator', 'admin']
@@ -50,20 +54,31 @@ function ask(method, path, body) {
  * Logs in with a password. The caller reloads the page afterwards.
  * @param {string} username
  * @param {string} password
- * @returns {Promise<{ status: number, wait: number }>} `status` is 200 on success. `wait` is the time until the next
- * attempt is accepted (s)
  */
-export async function logIn(username, password) {
-  const { status, headers } = await ask('POST', 'session', { username, password })
-  return { status, wait: Number(headers.get('retry-after')) }
-}
+export const logIn = (username, password) => ask('POST', 'session', { username, password })
 
-/** Logs in with the ticket in a link of `fastify-seata console`, and takes the ticket out of the address. */
+/**
+ * Why the server has not done it, in its words; empty if it has not said.
+ * @param {Response | null} answer
+ * @returns {Promise<string>}
+ */
+export const reasonIn = async (answer) => String((await answer?.json().catch(() => null))?.error ?? '')
+
+/**
+ * Logs in with the ticket in a link of `fastify-seata console`, and takes the ticket out of the address. Waits for a
+ * server that is not ready.
+ * @returns {Promise<void>}
+ */
 export async function followLoginLink() {
   const ticket = parseRoute(location.hash).query.get('ticket')
-  if (ticket === null) return
+  if (ticket === null) return void (linkTrouble.value = null)
   const answer = await ask('POST', 'link', { ticket }).catch(() => null)
-  history.replaceState(null, '', link('overview', { login: answer?.ok ? '' : 'link' }))
+  if (answer === null || answer.status >= 500) {
+    linkTrouble.value = await reasonIn(answer)
+    await new Promise((resolve) => setTimeout(resolve, LINK_AGAIN_MS))
+    return followLoginLink()
+  }
+  history.replaceState(null, '', link('overview', { login: answer.ok ? '' : 'link' }))
   location.reload()
 }
 
@@ -71,16 +86,18 @@ export async function followLoginLink() {
 export async function logOut() {
   const response = await ask('DELETE', 'session').catch(() => null)
   // 401 means that the session has ended already.
-  const isOut = response !== null && (response.ok || response.status === 401)
-  if (isOut) location.reload()
-  return isOut
+  if (response === null || !(response.ok || response.status === 401)) return false
+  const missed = (await response.json().catch(() => null))?.missed
+  if (missed || route.value.query.has('login'))
+    history.replaceState(null, '', link('overview', { login: missed && 'missed' }))
+  location.reload()
+  return true
 }
 
-/** Redirects to the OpenID Connect provider, which sends the browser back. Resolves with false if that fails. */
+/** Redirects to the OpenID Connect provider, which sends the browser back. */
 export async function logInElsewhere() {
   const base = new URL('..', document.baseURI).href.replace(/\/$/, '')
   const response = await ask('POST', 'oidc', { base })
-  if (!response.ok) return false
-  location.assign((await response.json()).url)
-  return true
+  if (response.ok) location.assign((await response.json()).url)
+  return response
 }

@@ -58,6 +58,13 @@ export const en = {
   logout: 'Log out',
   'logout.failed':
     'You are still logged in, because the server did not confirm the logout. Try again, or delete the cookies of this site.',
+  'logout.missed':
+    'This browser is logged out, but the logout has not reached every process and the store. A copy of its cookie may still work. The server keeps trying, and its log names what it has missed. If somebody may have a copy, change the password.',
+  'login.still': 'You are still logged in as {name}.',
+  'login.later': 'Try again in a moment.',
+  'login.linkWaits': 'The link logs you in as soon as the server can check it.',
+  'server.notReady': 'This server is not ready, and cannot check logins before it has read its store: {rest}',
+  'server.seeLog': 'its log says why',
   'login.user': 'Username',
   'login.password': 'Password',
   'login.elsewhere': 'Log in with SSO',

@@ -58,6 +58,13 @@ export const zh = {
   login: '登录',
   logout: '退出登录',
   'logout.failed': '服务器未确认退出，你仍处于登录状态。请重试，或删除本站的 Cookie。',
+  'logout.missed':
+    '此浏览器已退出登录，但退出尚未传达到所有进程和存储，Cookie 的副本可能仍然有效。服务器会继续尝试，未送达之处见其日志。如果有人可能持有副本，请修改密码。',
+  'login.still': '你仍以 {name} 的身份登录。',
+  'login.later': '请稍后重试。',
+  'login.linkWaits': '服务器能够验证此链接后，会自动为你登录。',
+  'server.notReady': '此服务器尚未就绪，读取存储之前无法验证登录：{rest}',
+  'server.seeLog': '原因见其日志',
   'login.user': '用户',
   'login.password': '密码',
   'login.elsewhere': '使用组织账号登录',

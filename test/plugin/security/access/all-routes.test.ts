@@ -16,7 +16,7 @@ const PREFIX = '/:organization/seata'
 const JSON_TYPE = { 'content-type': 'application/json' }
 const MAX_BODY_BYTES = 2 * 1024 * 1024
 /** The routes that need no login. */
-const OPEN = /^(\w+ \/(health|ui|ui\/.*|api\/v1\/auth\/(?!tickets).*))$/
+const OPEN = /^(\w+ \/(health|ui|ui\/.*|api\/v1\/auth\/(?!tickets|logouts).*))$/
 /** The routes that drop their body, or leave its check to a node. */
 const WITHOUT_SCHEMA =
   /^(DELETE \/api\/v1\/auth\/session|\w+ \/(api\/v1\/console|nodes)\/.*|POST \/metadata\/v1\/changeCluster)$/

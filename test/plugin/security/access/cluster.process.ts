@@ -5,13 +5,14 @@ import { Cluster } from '../../../e2e/cluster.ts'
 import { runCommand } from '../../../support/command.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { accessFile, bearer, PASSWORD, TOKENS } from '../access-files.ts'
+import { logIn, logOut } from './cookie-login.ts'
 
 interface ClusterAnswer {
   readonly ok: boolean
   readonly members: readonly { readonly name: string; readonly version: string | null }[]
 }
 
-test('a login is valid in the whole cluster, and its processes still reach each other', async (t) => {
+test('a login and a logout count in the whole cluster, and its processes still reach each other', async (t) => {
   const env = { SEATA_CLUSTER_KEY: 'only we know this key of the cluster', SEATA_ACCESS: accessFile(t) }
   const cluster = new Cluster(t, undefined, ['--fragments', '2'], env)
   const nodes = [await cluster.node('n1'), await cluster.node('n2')]
@@ -38,6 +39,14 @@ test('a login is valid in the whole cluster, and its processes still reach each 
   for (const port of ports) {
     t.is((await ask(port, '/health/detail')).status, 401)
     t.is((await ask(port, '/health/detail', { headers: { authorization } })).status, 200)
+  }
+  const [ended, kept] = [await logIn(`http://127.0.0.1:${first}`), await logIn(`http://127.0.0.1:${first}`)]
+  t.deepEqual(await logOut(`http://127.0.0.1:${second}`, ended), {})
+  // A gateway that starts later learns it from the nodes.
+  for (const port of [...ports, (await cluster.gateway()).httpPort]) {
+    const statusWith = async (cookie: string) => (await ask(port, '/health/detail', { headers: { cookie } })).status
+    await eventually(async () => (await statusWith(kept)) === 200, 'the process is ready')
+    t.is(await statusWith(ended), 401)
   }
   const drain = '/nodes/n1/members/n2/drain'
   t.is((await ask(first, drain, { method: 'POST' })).status, 401)

@@ -8,6 +8,7 @@ import { signJwt } from '../../../../plugin/security/access/jwt.ts'
 import { Keys } from '../../../../plugin/security/access/keys.ts'
 import type { HttpRules } from '../../../../plugin/security/access/schema.ts'
 import { Sessions } from '../../../../plugin/security/access/sessions.ts'
+import { SharedLogouts } from '../../../../plugin/security/access/shared-logouts.ts'
 import { recordingLog } from '../../../support/log.ts'
 import { RULES } from '../access-files.ts'
 
@@ -58,13 +59,12 @@ test('a key that is not set signs no logins, and another process without a key c
     for (const key of ['key', '']) t.is(await sessionsOf(key).read('session', await forger.issue('session', {})), null)
 })
 
+const identitiesOf = (rules: () => HttpRules, accepted: string[] = []) =>
+  new Identities(rules, { accepted, areComplete: true }, new SharedLogouts('default'), 'default')
+
 test('the user of the naming server is an operator, and no admin', async (t) => {
   const secret = Buffer.alloc(32, 7)
-  const identities = new Identities(
-    () => ({}),
-    () => [secret.toString('base64')],
-    'default'
-  )
+  const identities = identitiesOf(() => ({}), [secret.toString('base64')])
   const headers = { authorization: `Bearer ${await signJwt(secret, { sub: 'nina', exp: 2 ** 32 })}` }
   t.deepEqual(await identities.find({ headers } as never), { name: 'nina', role: 'operator' })
 })
@@ -72,21 +72,13 @@ test('the user of the naming server is an operator, and no admin', async (t) => 
 const OIDC = { issuer: 'https://login.test', clientId: 'seata', roles: { staff: 'viewer' } } as const
 
 test('nobody at the provider passes for a user of the file', (t) => {
-  const identities = new Identities(
-    () => ({ ...RULES, oidc: OIDC }),
-    () => [],
-    'default'
-  )
+  const identities = identitiesOf(() => ({ ...RULES, oidc: OIDC }))
   t.deepEqual(identities.ofGroups('ada', ['staff']), { name: 'ada at login.test', role: 'viewer' })
 })
 
 test('a provider that was replaced in the file is no longer asked', (t) => {
   let rules: HttpRules = { oidc: OIDC }
-  const identities = new Identities(
-    () => rules,
-    () => [],
-    'default'
-  )
+  const identities = identitiesOf(() => rules)
   const former = identities.provider
   t.is(identities.provider, former)
   rules = { oidc: { ...OIDC, issuer: 'https://other.test' } }
