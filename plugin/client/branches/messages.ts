@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { fieldsOf } from '../../../tc-core/base/http-client.ts'
 import type { Leftovers } from '../../../tc-core/wire/leftovers.ts'
-import { DELAYED_MESSAGES } from '../../../tc-core/wire/own-client.ts'
+import { DELAYED } from '../../../tc-core/wire/own-client.ts'
 import { clientClosed, invalidOption, SeataError } from '../common/errors.ts'
 import { checkKeys, checkPositive, type Settings } from '../common/options.ts'
 import { activeSpan, traceparentOf } from '../common/tracing.ts'
@@ -42,7 +42,6 @@ export interface MessageKind {
 }
 
 interface Delayed {
-  readonly name: string
   readonly input: unknown
   readonly delay: number
 }
@@ -50,11 +49,6 @@ interface Delayed {
 export class Messages {
   readonly kinds = new Map<string, MessageKind>()
   readonly #parts: MessageParts
-  /**
-   * A replica with the client 2.0.0 would store a message without its delay. So these branches have a resource that it
-   * does not offer.
-   */
-  #delayed: Action<Delayed, void> | undefined
   #isRelaying = false
 
   constructor(parts: MessageParts) {
@@ -69,8 +63,11 @@ export class Messages {
     const outbox = new Outbox(database, settings.applicationId, name)
     const options = { name, timeout, retention, log: settings.log, run: definition.run.bind(definition) }
     const relay = transactions.outside(() => new Relay(outbox, options))
-    const action = this.#declareBranch<Input>(name, (key, input, details) => relay.add(key, input, details), database)
-    const delayed = (this.#delayed ??= this.#declareBranch(DELAYED_MESSAGES, (...args) => this.#addDelayed(...args)))
+    const action = this.#declareBranch<Input>(name, database, (key, input, details) => relay.add(key, input, details))
+    // A replica with the client 2.0.0 would store a message without its delay, so it must not offer this resource.
+    const delayed = this.#declareBranch<Delayed>(DELAYED + name, database, (key, { input, delay }, details) =>
+      relay.add(key, input, { ...details, delay })
+    )
     fences.keepClean(name, () => deleteExpired(database, 'outbox'))
     this.kinds.set(name, { database, outbox, relay })
     if (this.#isRelaying) relay.start()
@@ -80,7 +77,7 @@ export class Messages {
       const delay = Array.isArray(array) ? 0 : delayIn(name, given, ['delay'])
       const { xid } = transactions.assertWorking(name)
       locals.noteMessage(xid, name)
-      return delay === 0 ? action(input) : delayed({ name, input: copyOf(name, input, xid), delay })
+      return delay === 0 ? action(input) : delayed({ input: copyOf(name, input, xid), delay })
     }
     const send = async (given: Input, sending: SendOptions = {}) => {
       const delay = delayIn(name, sending, ['key', 'delay'])
@@ -104,11 +101,11 @@ export class Messages {
 
   #declareBranch<Input>(
     name: string,
-    add: (key: string, input: Input, details: Details) => Promise<void>,
-    database?: Database
+    database: Database,
+    add: (key: string, input: Input, details: Details) => Promise<void>
   ): Action<Input, void> {
     return this.#parts.declare(name, {
-      ...(database && { check: () => checkTable(database, 'outbox') }),
+      check: () => checkTable(database, 'outbox'),
       prepare() {},
       hasEmptyPrepare: true,
       keepsTrace: true,
@@ -116,12 +113,6 @@ export class Messages {
         add(key, input as Input, { traceparent: String(fieldsOf(applicationData!).traceparent ?? '') }),
       rollback() {}
     })
-  }
-
-  async #addDelayed(key: string, { name, input, delay }: Delayed, details: Details): Promise<void> {
-    const kind = this.kinds.get(name)
-    if (!kind) throw new Error(`this process has not declared the message ${name}`)
-    await kind.relay.add(key, input, { ...details, delay })
   }
 
   /** A stored message leaves whatever becomes of a transaction, so none may expect to undo it. */

@@ -11,6 +11,8 @@ import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
 import { tablesSql } from '../../../../plugin/client/index.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { IS_LONG, runs } from '../../../support/runs.ts'
 import { createService, HOUR_MS } from '../routes/service.ts'
 import { databaseTest, type TestDatabase } from './drivers.ts'
 
@@ -27,7 +29,11 @@ async function prepare(database: TestDatabase) {
     return [...messages.map(({ key }) => key), ...(hasMore ? await leaseAll() : [])].sort()
   }
   /** Moves all stored times, as if the clock had moved the other way. */
-  const shift = (ms: number) => database.sql(`UPDATE ${table} SET due = due + ${ms}, created = created + ${ms}`)
+  const shift = (ms: number) =>
+    database.sql(
+      `UPDATE ${table} SET error = CONCAT(CAST(error AS DECIMAL(20)) + ${ms}) WHERE attempts = 0 AND error IS NOT NULL;
+       UPDATE ${table} SET due = due + ${ms}, created = created + ${ms}`
+    )
   return { table, pool, own, outbox, leaseAll, shift }
 }
 
@@ -132,6 +138,36 @@ databaseTest(
   }
 )
 
+databaseTest('a clock that is behind for a while lets no delayed message leave early', async (t, database) => {
+  const { outbox, leaseAll, shift } = await prepare(database)
+  await outbox.add('day', 1, 0, { delay: DAY_MS })
+  await outbox.add('week', 1, 0, { delay: 7 * DAY_MS })
+  for (const days of [365, 365, -730]) {
+    await shift(days * DAY_MS)
+    t.deepEqual(await leaseAll(), [])
+    t.like(await outbox.pending(), Array(2).fill({ attempts: 0, error: undefined }))
+  }
+  await shift(-DAY_MS - 1)
+  t.deepEqual(await leaseAll(), ['day'])
+})
+
+databaseTest(
+  'a process offers to commit only the delayed messages that it has declared, and checks their table',
+  async (t, { pool }) => {
+    const { port } = await startApp(t, { routes: 'none' })
+    const { api, resources } = await startClient(t, port, { pool: pool() })
+    const declared = mock.method(resources, 'declare').mock
+    const [mail] = ['mail', 'sms'].map((name) => api.afterCommit(name, { run() {} }))
+    t.deepEqual(
+      declared.calls.map(({ arguments: [{ id }] }) => id),
+      ['mail', 'seata:delayed:mail', 'sms', 'seata:delayed:sms']
+    )
+    const order = api.transaction({}, () => mail!(1, { delay: DAY_MS }))
+    await t.throwsAsync(order, { code: 'SEATA_FENCE_UNAVAILABLE' })
+  },
+  'postgres'
+)
+
 databaseTest('waking reaches only the messages that pause after a failure', async (t, database) => {
   const { outbox, leaseAll, table } = await prepare(database)
   const fail = async (key: string, pause?: number) =>
@@ -167,15 +203,23 @@ databaseTest('a success wakes the messages of its name', async (t, database) => 
   t.deepEqual([await arrived(2), wakings.callCount() > 0], [['shop mail new', 'shop mail old +'], true])
 })
 
-databaseTest('a lease reads none of the messages that are not due', async (t, database) => {
+databaseTest('leases and reports read hardly any of the messages that are not due', async (t, database) => {
   const { dialect, sql } = database
   const { own, outbox, table } = await prepare(database)
   await outbox.add('timer', 1, 0, { delay: DAY_MS })
-  const numbers = `(${Array.from({ length: 70 }, (_, i) => `SELECT ${i} AS i`).join(' UNION ALL ')})`
+  const length = dialect === 'postgres' ? runs(70, 1_000) : 70
+  const numbers = `(${Array.from({ length }, (_, i) => `SELECT ${i} AS i`).join(' UNION ALL ')})`
   const columns = 'application, name, input, created, due'
   await sql(
     `INSERT INTO ${table} (id, ${columns}) SELECT CONCAT(a.i, '-', b.i), ${columns} FROM ${table}, ${numbers} AS a, ${numbers} AS b`
   )
+  // PostgreSQL does read the sent messages while they are about as few as a report would count.
+  if (IS_LONG)
+    await sql(
+      `INSERT INTO ${table} (id, application, name, input, created, expires)
+       SELECT CONCAT('sent', id), application, 'mail', input, 1, due FROM ${table} WHERE id LIKE '1%' ORDER BY 1`
+    )
+  await outbox.markFailed((await outbox.add('stopped', 1, HOUR_MS))!, 'down', undefined)
   await sql(`ANALYZE ${dialect === 'mysql' ? 'TABLE' : ''} ${table}`)
   const counter =
     dialect === 'mysql'
@@ -188,9 +232,10 @@ databaseTest('a lease reads none of the messages that are not due', async (t, da
     outbox.endPauses()
     await outbox.lease(16, 1_000)
     await outbox.leftovers()
+    await outbox.pending()
     return (await total()) - before
   })
-  t.true(read < 100, `${read} rows were read`)
+  t.true(read < 200, `${read} rows were read`)
 })
 
 databaseTest(

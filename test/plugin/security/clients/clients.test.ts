@@ -236,7 +236,7 @@ test('a client may serve and lock only resources that its rules name', async (t)
   const orders = await from()
   t.like(await orders.request(rm('db-orders,db-pay'), { id: 1 }), { identified: false })
   t.is(records[0]!.reason, 'no rule allows the application orders to use the resource db-pay')
-  t.like(await orders.request(rm(`db-orders,db-common,seata:delayed-message,orders#${GROUP}`), { id: 1 }), {
+  t.like(await orders.request(rm(`db-orders,db-common,seata:delayed:mail,orders#${GROUP}`), { id: 1 }), {
     identified: true
   })
   t.like(await orders.request(rm('db-pay'), { id: 1 }), { identified: false })
