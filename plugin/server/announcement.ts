@@ -39,18 +39,28 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
     if (!served.has('api')) backend.join?.({ url: '', localUrl: '' })
     else backend.join?.(url ? { url, localUrl: url } : routesAddress.urls)
   }
+  let isListed = false
+  const list = () => {
+    const direct = served.has('api') ? routesAddress.direct : routesAddress.withoutApi
+    const control = worker.control || routesAddress.control
+    backend.announce(gateway.advertised, control, worker.control ? '' : direct, config.externalAddresses)
+    isListed = true
+  }
   const followReadiness = () => {
-    const takesClients = !backend.whyNoClients?.() && !backend.leavesClientsToOthers?.()
+    // This gateway may hear of those others only after it has listed itself.
+    const isLeftToOthers = backend.leavesClientsToOthers?.() === true
+    if (isLeftToOthers && isListed) {
+      backend.withdraw()
+      isListed = false
+    } else if (!isLeftToOthers && !isListed) list()
+    const takesClients = !backend.whyNoClients?.() && !isLeftToOthers
     metadata.avoid(takesClients ? null : backend.name)
     if (takesClients) registries?.announce(gateway.advertised, routesAddress.control)
     else registries?.pause()
   }
   const announce = () => {
     if (presence.isLeaving || state !== 'serving' || !routesAddress.isListening) return
-    if (backend.leavesClientsToOthers?.()) return void setTimeout(announce, LOOK_MS).unref()
-    const direct = served.has('api') ? routesAddress.direct : routesAddress.withoutApi
-    const control = worker.control || routesAddress.control
-    backend.announce(gateway.advertised, control, worker.control ? '' : direct, config.externalAddresses)
+    if (!backend.leavesClientsToOthers?.()) list()
     followReadiness()
     stopLooking ??= every(systemRuntime, LOOK_MS, followReadiness)
   }

@@ -7,7 +7,7 @@ import { checked } from '../../tc-core/storage/durability.ts'
 import { openStorage } from '../../tc-core/storage/open.ts'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
 import { Cluster } from '../e2e/cluster.ts'
-import { Peers } from '../e2e/peers.ts'
+import { type Peer, Peers } from '../e2e/peers.ts'
 import { startApp } from '../support/app.ts'
 import { runCommand } from '../support/command.ts'
 import { temporaryDirectory } from '../support/directory.ts'
@@ -297,9 +297,17 @@ test.serial('a peer that waits stops no payments at the others, and stays out of
   for (let i = 0; i < 4; i++) t.true(await own.transaction({ name: 'order' }, () => true))
   await own.close()
   const listed = async (peer = serving) => JSON.stringify(await peers.get('/metadata/v1/cluster?group=default', peer))
-  t.notRegex(await listed(), new RegExp(`\\b${waiting.port}\\b`))
+  const isListedAt = async (peer: Peer) => new RegExp(`\\b${waiting.port}\\b`).test(await listed(peer))
+  await eventually(async () => !(await isListedAt(serving)), 'discovery without the waiting peer')
   await peers.end('SIGTERM', serving)
-  await eventually(async () => (await listed(waiting)).includes(String(waiting.port)), 'the last peer in discovery')
+  await eventually(() => isListedAt(waiting), 'the last peer in discovery')
+  const accepting = await peers.start('--kv', `${url}?durable=no`)
+  await peers.leader()
+  await eventually(async () => {
+    const { members } = await peers.get('/api/v1/cluster', accepting)
+    return members.every(({ up }: any) => up) && (await listed(accepting)).includes(String(accepting.port))
+  }, 'the new peer')
+  await eventually(async () => !(await isListedAt(accepting)), 'discovery without the waiting peer, again')
 })
 
 test.serial('nodes: begins are refused only while no running node has passed the check, for any store', async (t) => {

@@ -209,9 +209,12 @@ export class Peer {
     return this.introduced && this.#link.silence < PEER_SILENT_MS
   }
 
-  /** The peer is alive, and does not wait for a store to become durable. */
+  /**
+   * The peer is linked, and does not wait for a store to become durable. A short silence changes nothing, or the
+   * begins that have queued up during a pause of either process would be refused.
+   */
   get hasPassedStart(): boolean {
-    return this.alive && !this.#state.stores?.waits
+    return this.introduced && !this.#state.stores?.waits
   }
 
   /** The peer is alive, and this store answers it. */
