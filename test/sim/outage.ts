@@ -214,7 +214,10 @@ export class Outage {
     }
   }
 
-  /** The refunds of the fragments in which an operator's retry was carried out. A leader may refuse the request. */
+  /**
+   * The refunds of the fragments in which an operator's retry was carried out. A leader refuses the request while
+   * its store fails, which the store also does for moments in runs without faults.
+   */
   #besideRetried(): Branch[] {
     const acted = new Set(this.#options.judges.acted)
     return [...this.#refundsByFragment()].filter((refunds) => refunds.some(({ xid }) => acted.has(xid))).flat()
