@@ -4,10 +4,15 @@ import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 export class Slots {
   #free: number
   readonly #maxWait: number | undefined
+  readonly #pool: () => string
   readonly #waiting = new Set<() => void>()
 
-  /** @param maxWait after this many ms, a job that still waits fails */
-  constructor(count: number, maxWait?: number) {
+  /**
+   * @param maxWait after this many ms, a job that still waits fails
+   * @param pool names the pool in that error
+   */
+  constructor(count: number, maxWait?: number, pool = () => "the client's own pool") {
+    this.#pool = pool
     this.#free = count
     this.#maxWait = maxWait
   }
@@ -28,7 +33,7 @@ export class Slots {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const giveUp = () => {
       this.#waiting.delete(start)
-      reject(new Error(`no connection to the database became free within ${this.#maxWait} ms`))
+      reject(new Error(`no connection became free within ${this.#maxWait} ms in ${this.#pool()}`))
     }
     const cancel = this.#maxWait === undefined ? undefined : systemRuntime.timer(this.#maxWait, giveUp)
     const start = () => {

@@ -81,11 +81,14 @@ export function answeredWithin<T>(ms: number, connection: Pick<Connection, 'dest
 export class Database implements Queries {
   readonly dialect: Dialect
   readonly size: number
+  /** For errors. */
+  readonly name: () => string
   readonly #connections: Connections
   readonly #slots: Slots | undefined
   isClosed = false
 
-  constructor(connections: Connections, slots?: Slots) {
+  constructor(connections: Connections, name: () => string, slots?: Slots) {
+    this.name = name
     this.dialect = connections.dialect
     this.size = connections.size
     this.#connections = connections
@@ -132,9 +135,11 @@ export class Database implements Queries {
   /**
    * Opens a second pool. Its callers queue in `Slots` and not in the driver, whose limits for its queue were chosen for
    * a larger pool.
+   * @param purpose completes "the pool for"
    */
-  copy(size: number, isForApp = false): Database {
-    return new Database(this.#connections.copy(size, isForApp), new Slots(size, WAIT_TIMEOUT_MS))
+  copy(size: number, isForApp = false, purpose = 'the client'): Database {
+    const name = () => `the pool for ${purpose} (size ${size}), beside ${this.name()}`
+    return new Database(this.#connections.copy(size, isForApp), name, new Slots(size, WAIT_TIMEOUT_MS, name))
   }
 
   close(): Promise<void> {

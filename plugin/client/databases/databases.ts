@@ -3,6 +3,7 @@
 import { invalidOption } from '../common/errors.ts'
 import { MAX_DEPTH } from '../transactions/writers.ts'
 import { Database } from './database.ts'
+import { jdbcUrlOf } from './jdbc-url.ts'
 import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
 import { plainPoolOf } from './plain-pool.ts'
@@ -41,12 +42,13 @@ const MAX_OWN_CONNECTIONS = 32
 export function databaseOf(given: unknown, option = 'the pool'): Database {
   const pool = plainPoolOf(given)
   if (typeof pool === 'object' && pool !== null) {
+    const name = () => `the pool of ${jdbcUrlOf(pool)}`
     if (isPgPool(pool)) {
       checkPgPool(pool, option)
-      return new Database(new PgConnections(pool))
+      return new Database(new PgConnections(pool), name)
     }
     const mysqlPool = mysqlPoolOf(pool)
-    if (mysqlPool) return new Database(new MysqlConnections(mysqlPool))
+    if (mysqlPool) return new Database(new MysqlConnections(mysqlPool), name)
   }
   throw invalidOption(option, `a pool of pg or mysql2${option === 'fence' ? ', or false' : ''}`)
 }
@@ -63,13 +65,13 @@ export class Databases {
     if (!this.#byPool.has(original))
       this.#byPool.set(original, {
         app,
-        own: app.copy(ownSize(app.size)),
+        own: app.copy(ownSize(app.size), false, 'phase two and messages'),
         reserve: app.copy(1),
         // Each request's step may hold one connection, and want another for a query of its own.
-        spare: app.copy(app.size + 1, true),
-        overflow: app.copy(ownSize(app.size), true),
-        readers: app.copy(ownSize(app.size), true),
-        joined: Array.from({ length: MAX_DEPTH }, () => app.copy(joinedSize(app.size), true))
+        spare: app.copy(app.size + 1, true, 'transactions that hold rows'),
+        overflow: app.copy(ownSize(app.size), true, 'work outside of transactions'),
+        readers: app.copy(ownSize(app.size), true, 'reads beside local transactions'),
+        joined: Array.from({ length: MAX_DEPTH }, () => app.copy(joinedSize(app.size), true, 'joined requests'))
       })
     return this.#byPool.get(original)!
   }

@@ -25,7 +25,6 @@
 //
 // The original pool takes no part, so a global transaction may not use it (bypass.ts).
 
-import { formatAddress } from '../../../tc-core/base/address.ts'
 import { mysqlPoolOf } from '../databases/mysql.ts'
 import type { Pool as MysqlPool } from '../databases/mysql-driver.ts'
 import { PLAIN_POOL } from '../databases/plain-pool.ts'
@@ -67,13 +66,4 @@ export function checkDriver(pool: object): void {
   const inner = mysqlPoolOf(pool) as MysqlPool | undefined
   if (inner) checkMysqlInternals(inner)
   else checkPgInternals(pool)
-}
-
-/** The resource id that a Java service would give the database of this pool. */
-export function jdbcUrlOf(pool: object): string {
-  const inner = mysqlPoolOf(pool) as MysqlPool | undefined
-  // A client of pg that is not connected knows the address, whether it is in a URL, the options or the environment.
-  const { Client, options } = pool as { Client: new (options: object) => Record<string, string>; options: object }
-  const { host = '', port, database = '' } = inner ? inner.config.connectionConfig : new Client(options)
-  return `jdbc:${inner ? 'mysql' : 'postgresql'}://${formatAddress({ host, port: Number(port) })}/${database}`
 }

@@ -1,7 +1,7 @@
 // One database has one resource id, under whatever addresses its services reach it.
 import { readFileSync } from 'node:fs'
+import { jdbcUrlOf } from '../../../../plugin/client/databases/jdbc-url.ts'
 import { migrate } from '../../../../plugin/client/index.ts'
-import { jdbcUrlOf } from '../../../../plugin/client/wrapping/wrappers.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { runSql, SqlServer } from '../../../support/sql-server.ts'
 import { type AtDatabase, atTest, fullAtTest, longAtTest, send, serviceOf, valuesOf } from './harness.ts'

@@ -1,5 +1,5 @@
 // Version columns: counters that a rollback raises, and data that it restores.
-import { jdbcUrlOf } from '../../../../plugin/client/wrapping/wrappers.ts'
+import { jdbcUrlOf } from '../../../../plugin/client/databases/jdbc-url.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { type AtDatabase, atTest, fullAtTest, type Service, send, serviceOf, valuesOf } from './harness.ts'
 

@@ -1,5 +1,7 @@
 // Requests that want the rows of XA branches.
 import { mock } from 'node:test'
+import { Databases } from '../../../../plugin/client/databases/databases.ts'
+import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
 import { add, BROKEN, rowsOf, take, xaTest } from './harness.ts'
@@ -151,6 +153,26 @@ xaTest('an error that a full pool has caused names the pool', async (t, { servic
     errors.push(await commit(() => pool.query(take(1))).catch((error) => error))
     for (const error of errors) t.regex(error.message, message)
   })
+})
+
+xaTest("so does an error that one of the client's own pools has caused", async (t, { pool }) => {
+  const databases = new Databases()
+  t.teardown(() => databases.close())
+  const { spare } = databases.of(pool(1))
+  const error = await spare.withConnection(() =>
+    spare.withConnection(() => {
+      const atOnce = (_ms: number, fire: () => void) => {
+        queueMicrotask(fire)
+        return () => {}
+      }
+      mock.method(systemRuntime, 'timer', atOnce, { times: 1 })
+      return t.throwsAsync(spare.query('SELECT 1'))
+    })
+  )
+  t.regex(
+    error.message,
+    /in the pool for transactions that hold rows \(size 2\), beside the pool of jdbc:\w+:\/\/[\d.:]+\/\w+$/
+  )
 })
 
 xaTest('nor its second call, which goes to another replica', async (t, { service, blocked, stock }) => {
