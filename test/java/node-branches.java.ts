@@ -14,6 +14,7 @@ import { ServerProcess } from '../support/processes.ts'
 import { type JavaServers, type Mode, startJavaServers } from './java-servers.ts'
 
 const { Committed, RolledBack, Suspended } = FenceStatus
+const DAY_MS = 24 * 3_600_000
 
 longTest('file: actions, steps and HTTP participants', (t) => checkAll(t, 'file'))
 longTest('db: actions, steps and HTTP participants', (t) => checkAll(t, 'db'))
@@ -28,6 +29,7 @@ async function checkAll(t: ExecutionContext, mode: Mode): Promise<void> {
   t.teardown(() => pool.end())
   await checkActions(t, java, mode, pool)
   await checkRetry(t, java, pool)
+  await checkMessages(t, java, pool)
   await checkParticipants(t, java)
 }
 
@@ -45,6 +47,43 @@ async function checkRetry(t: ExecutionContext, java: JavaServers, pool: pg.Pool)
   t.like(await post(), { body: '1', headers: { 'idempotent-replayed': 'true' } })
   await eventually(() => sent.length > 0, 'the message')
   t.deepEqual(sent, [1])
+}
+
+/** A refund that is handed to a message, a chain, and timers, of which another replica commits one. */
+async function checkMessages(t: ExecutionContext, java: JavaServers, pool: pg.Pool): Promise<void> {
+  const sent: string[] = []
+  async function replica() {
+    const servers = [`${java.host}:${java.port}`]
+    const { api } = await startClient(t, undefined, { servers, applicationId: 'mailer', pool })
+    const mail = api.afterCommit('mail', { run: (text: string) => sent.push(text) })
+    const ship = api.afterCommit('ship', {
+      run: () => Promise.all([1, 2].map(() => mail.send('shipped', { key: 'a' })))
+    })
+    const charge = api.step('charge', { effects: 'external', run() {}, compensate: () => mail.send('refund') })
+    await Promise.all([mail.ready(), ship.ready(), charge.ready()])
+    return { api, mail, ship, charge }
+  }
+  const [{ api, mail, ship, charge }, leaving] = [await replica(), await replica()]
+  const declined = api.transaction({}, async () => {
+    await charge()
+    await mail('never', { delay: 1 })
+    throw new Error('no')
+  })
+  await t.throwsAsync(declined, { message: 'no' })
+  await api.transaction({}, async ({ xid }) => {
+    await ship()
+    await mail('soon', { delay: 1 })
+    await leaving.api.join(xid, () => leaving.mail('tomorrow', { delay: DAY_MS }))
+    await leaving.api.close()
+  })
+  await eventually(async () => {
+    const [first] = await mail.pending()
+    return sent.length >= 3 && first?.input === 'tomorrow'
+  }, 'the messages')
+  t.deepEqual(sent.splice(0).sort(), ['refund', 'shipped', 'soon'])
+  await pool.query(`UPDATE seata.outbox SET due = due - ${DAY_MS}`)
+  await eventually(() => sent.length > 0, 'the timer')
+  t.deepEqual(sent, ['tomorrow'])
 }
 
 async function checkActions(t: ExecutionContext, java: JavaServers, mode: Mode, pool: pg.Pool): Promise<void> {

@@ -157,7 +157,7 @@ databaseTest(
     const { port } = await startApp(t, { routes: 'none' })
     const { api, resources } = await startClient(t, port, { pool: pool() })
     const declared = mock.method(resources, 'declare').mock
-    const [mail] = ['mail', 'sms'].map((name) => api.afterCommit(name, { run() {} }))
+    const [mail] = ['mail', 'sms'].map((name) => api.afterCommit(name, { run(_: number) {} }))
     t.deepEqual(
       declared.calls.map(({ arguments: [{ id }] }) => id),
       ['mail', 'seata:delayed:mail', 'sms', 'seata:delayed:sms']
