@@ -50,13 +50,15 @@ for (const name of IS_LONG ? Object.keys(ORMS) : ['Drizzle']) {
         ])
         return reply.code(params.n % 2 ? 422 : 200).send()
       })
+      // At its default level, MySQL locks the gap that an undone insert leaves. Requests that share one can deadlock.
+      await database.sql([99, 199, 299].map(add).join(';'))
       const answers = await Promise.all([0, 1, 2, 3].map((n) => app.inject(`/${n}`)))
       t.deepEqual(
         answers.map(({ statusCode, body }) => body || statusCode),
         [200, 422, 200, 422]
       )
       t.deepEqual(
-        await database.entries(),
+        (await database.entries()).filter((id) => id % 100 !== 99),
         [0, 200].flatMap((id) => [0, 2, 4, 6, 8, 10].map((i) => id + i))
       )
     },
