@@ -48,6 +48,9 @@ test('the reason of an error is its code or class, and never free text', (t) => 
   for (const [error, reason] of [
     [failure({ code: 'CARD_DECLINED' }), 'CARD_DECLINED'],
     [failure({ code: PERSONAL }), 'Error'],
+    [failure({ code: 'A'.repeat(80) }), 'A'.repeat(80)],
+    [failure({ code: 'A'.repeat(900) }), `${'A'.repeat(79)}…`],
+    [failure({ name: 'B'.repeat(900) }), `${'B'.repeat(79)}…`],
     [failure({ code: '23505', severity: 'ERROR' }), 'unique violation (23505)'],
     [failure({ code: '40001' }), '40001'],
     [failure({ statusCode: 402 }), 'HTTP 402'],

@@ -7,7 +7,9 @@ import { shownMessage } from '../../../tc-core/wire/shown-resource.ts'
 const MAX_DEPTH = 4
 const MAX_MESSAGE = 500
 /** A code or the name of a class, as opposed to free text. */
-const IDENTIFIER = /^[\p{L}\w$][\p{L}\w$./-]{0,63}$/u
+const IDENTIFIER = /^[\p{L}\w$][\p{L}\w$./-]*$/u
+/** A longer one is cut, so that a reason has room for the name of its service. */
+const MAX_NAME = 80
 /** Names that tell nothing, or only that something else has failed. */
 const VAGUE: readonly string[] = ['Error', 'Object', 'SEATA_ROLLBACK_ONLY', 'SEATA_TRANSACTION_ENDED']
 /** `fetch` and Drizzle throw these whatever has failed, so their cause says more. */
@@ -84,8 +86,8 @@ function namesOf(error: Thrown): string[] {
   const isName = (one: unknown): one is string => typeof one === 'string' && IDENTIFIER.test(one)
   // An app's own codes may look like SQL states, so the error must be known to come from the database.
   if ((lockTimeout || 'severity' in error) && SQL_STATES.has(code)) return [`${SQL_STATES.get(code)} (${code})`]
-  if (isName(code)) return [code]
-  const classes = [name, error.constructor?.name].filter(isName)
+  if (isName(code)) return [inline(code, MAX_NAME)]
+  const classes = [name, error.constructor?.name].filter(isName).map((one) => inline(one, MAX_NAME))
   const status = Number.isInteger(statusCode) ? [`HTTP ${statusCode}`] : []
   return [...classes, ...status, ...(Number.isInteger(code) ? [`code ${code}`] : [])]
 }
