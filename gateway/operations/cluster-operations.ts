@@ -56,9 +56,10 @@ export class ClusterOperations implements Operations {
 
   async transactions(
     filter: TransactionFilter,
-    { limit, after, ended }: Parameters<Operations['transactions']>[1]
+    paging: Parameters<Operations['transactions']>[1]
   ): Promise<TransactionPage> {
-    if (filter.search !== undefined) return searchAll(this.#queries, filter, { limit, after, ended })
+    if (filter.search !== undefined) return searchAll(this.#queries, filter, paging)
+    const { limit, after, ended } = paging
     // One more than fits, which tells whether there is another page.
     const request = { filter, limit: limit + 1, ...(after && { after }) }
     if (ended) {

@@ -104,10 +104,13 @@ export type HoldEnd = TypeOf<typeof HOLD_END>
 
 export interface Operations {
   overview(): Promise<TypeOf<typeof OVERVIEW>>
-  /** @param ended the ended transactions, from the history. Without it, a filter with `search` finds both kinds */
+  /**
+   * @param ended the ended transactions, from the history. Without it, a filter with `search` finds both kinds
+   * @param named a search may leave out all but matches in ids and labels
+   */
   transactions(
     filter: TransactionFilter,
-    page: { readonly limit: number; readonly after?: Cursor; readonly ended: boolean }
+    page: { readonly limit: number; readonly after?: Cursor; readonly ended: boolean; readonly named?: boolean }
   ): Promise<TransactionPage>
   /** Live or ended; null if neither is known. Rejects if its fragment does not answer. */
   transaction(xid: string): Promise<TransactionDetail | null>

@@ -38,6 +38,8 @@ export interface Counted extends Key {
   readonly xid: string
   readonly begun: number
   readonly ms: number
+  /** A time in the step that counts it (Unix ms). Releases before 3.0 send none. */
+  readonly at?: number
   readonly givenUp?: true
   readonly unconfirmed?: true
 }
@@ -104,6 +106,20 @@ const withLongest = (tally: Tally): Tally => ({
   services: []
 })
 
+function examplesIn({ application, name, outcome, slowest }: Tally, from: number, step: number): Counted[] {
+  return slowest.map(([ms, begun, xid, givenUp, unconfirmed]) => ({
+    application,
+    name,
+    outcome,
+    ms,
+    begun,
+    at: Math.min(Math.max(from, begun + ms), from + step - 1),
+    xid,
+    ...(givenUp && { givenUp }),
+    ...(unconfirmed && { unconfirmed })
+  }))
+}
+
 const slowestOf = (all: Counted[], max: number) => all.sort((a, b) => b.ms - a.ms).slice(0, max)
 
 export async function reportOf(
@@ -118,19 +134,10 @@ export async function reportOf(
   let slowest: Counted[] = []
   let isEstimate = false
   for (const [at, own] of Map.groupBy(wanted, (line) => startOf(timeIn(line), query.step))) {
-    const tallies = own.flatMap(talliesIn).flatMap((tally) => fitting(query, tally, () => (isEstimate = true)))
-    const examples = tallies.flatMap(({ application, name, outcome, slowest }) =>
-      slowest.map(([ms, begun, xid, givenUp, unconfirmed]) => ({
-        application,
-        name,
-        outcome,
-        ms,
-        begun,
-        xid,
-        ...(givenUp && { givenUp }),
-        ...(unconfirmed && { unconfirmed })
-      }))
-    )
+    const all = own.flatMap(talliesIn)
+    const lost = new Set(all.flatMap(({ lost = [] }) => lost))
+    const tallies = all.flatMap((tally) => fitting(query, tally, () => (isEstimate = true)))
+    const examples = tallies.flatMap((tally) => examplesIn(tally, at, query.step)).filter(({ xid }) => !lost.has(xid))
     for (const same of Map.groupBy(examples, ({ outcome }) => outcome).values())
       ofSteps.push(...slowestOf(same, EXAMPLES_PER_STEP))
     slowest = slowestOf(slowest.concat(examples), MAX_SLOWEST)

@@ -38,10 +38,13 @@ export interface Tally extends Key {
   readonly slowest: Example[]
   /** The applications that had branches. */
   readonly services: string[]
+  /** The XIDs of examples that must not be shown, because the history has lost their times. */
+  lost?: readonly string[]
 }
 
 export const MAX_EXAMPLES = 5
 const MAX_SERVICES = 16
+const MAX_LOST = 10 * MAX_EXAMPLES
 /** The most tallies in a sum. Each process limits its names, but a sum may have those of many processes and hours. */
 export const MAX_TALLIES = 1_000
 /**
@@ -110,6 +113,7 @@ export class Sum {
         sum.durations[bucket] = (sum.durations[bucket] ?? 0) + tally.durations[bucket]!
       addExamples(sum, tally.slowest)
       for (const service of tally.services) addService(sum, service)
+      if (tally.lost) sum.lost = [...(sum.lost ?? []), ...tally.lost].slice(-MAX_LOST)
     }
     return this
   }

@@ -21,6 +21,8 @@ export interface Row {
    */
   readonly from: number
   readonly to: number
+  /** How long after `to` the last of its transactions has ended (ms). Versions before 3.0 did not note it. */
+  readonly lag?: number | undefined
   /**
    * Each XID's timestamp is within seconds of the range from `from` to `to`. Versions before 0.5 allowed ten minutes.
    */

@@ -27,6 +27,8 @@ export interface EarlierEnds {
   readonly list: readonly Ended[]
   /** Whether a transaction that ended after this record may be missing in the list. */
   lacksAnyAfter(index: number): Promise<boolean>
+  /** The last record whose transactions earlier leaders have written to the history, with their times. */
+  recorded(): Promise<number>
 }
 
 /**

@@ -1,11 +1,17 @@
 // Which transactions of the history fit a filter. Most are ruled out without reading their JSON.
+import { countedAt, type Interval, isWithin } from '../operator/counted-at.ts'
 import { GIVE_UP_NOTE } from '../operator/given-up.ts'
 import type { Cursor, TransactionDetail, TransactionFilter } from '../operator/operator.ts'
 import { compareNewest, nameFits, timelineIn } from '../operator/operator-lists.ts'
 import { causeKeyOf } from '../operator/rollback-causes.ts'
 import { namesXid } from '../wire/xid.ts'
 
-type Filter = TransactionFilter & { readonly withTimeouts?: boolean; readonly cause?: string }
+export type Filter = TransactionFilter & {
+  readonly withTimeouts?: boolean
+  readonly cause?: string
+  /** See FragmentRequest. Segments that do not say when their transactions ended are read back to `begunFrom`. */
+  readonly counted?: Interval & { readonly begunFrom: number }
+}
 
 /** Both the field and the note of an unconfirmed commit have this word. */
 const UNCONFIRMED = 'unconfirmed'
@@ -32,6 +38,7 @@ export function fits(filter: Filter, after: Cursor | undefined, detail: Transact
     (xid === undefined || namesXid(xid, detail.xid)) &&
     (from === undefined || begun >= from) &&
     (to === undefined || begun < to) &&
+    (filter.counted === undefined || isWithin(countedAt(detail), filter.counted)) &&
     (olderThan === undefined || duration >= olderThan) &&
     (stage === undefined || detail.stage === stage) &&
     (status === undefined ||
@@ -58,8 +65,8 @@ function concernsRow({ branchList, cause }: TransactionDetail, row: string): boo
 }
 
 const NEWLINE = 0x0a
-const FIELD = '"begun":'
-const BEGUN = Buffer.from(FIELD)
+const BEGUN = Buffer.from('"begun":')
+const ENDED = Buffer.from('"ended":')
 
 /** Where a transaction is in the lines of a segment. */
 export interface LineRange {
@@ -98,21 +105,26 @@ function lineRangesIn(lines: Buffer, needle: Buffer | null): LineRange[] {
     const start = needle ? Math.max(at, lines.lastIndexOf(NEWLINE, found) + 1) : at
     const next = lines.indexOf(NEWLINE, found)
     const end = next < 0 ? lines.length : next
-    ranges.push({ begun: begunIn(lines, start), start, end })
+    ranges.push({ begun: timeIn(lines, BEGUN, start), start, end })
     at = end + 1
   }
   return ranges
 }
 
+/** False if the transaction has ended before the period that the filter wants, and so cannot count in it. */
+export function mayCount({ counted }: Filter, lines: Buffer, { start }: LineRange): boolean {
+  return !counted || timeIn(lines, ENDED, start) >= counted.from
+}
+
 /**
- * Reads the field `begun` of a line. A client's text cannot be mistaken for it, because JSON puts a backslash before
+ * Reads a time of a line. A client's text cannot be mistaken for it, because JSON puts a backslash before
  * its quotes.
  */
-function begunIn(lines: Buffer, start: number): number {
-  let begun = 0
-  for (let i = lines.indexOf(BEGUN, start) + BEGUN.length; ; i++) {
+function timeIn(lines: Buffer, field: Buffer, start: number): number {
+  let time = 0
+  for (let i = lines.indexOf(field, start) + field.length; ; i++) {
     const digit = lines[i]! - 48
-    if (!(digit >= 0 && digit <= 9)) return begun
-    begun = begun * 10 + digit
+    if (!(digit >= 0 && digit <= 9)) return time
+    time = time * 10 + digit
   }
 }

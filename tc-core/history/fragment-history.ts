@@ -8,6 +8,7 @@ import { TokenBucket } from '../base/token-bucket.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
 import type { Session } from '../core/model/global-session.ts'
 import { COMMITTED_WITHOUT } from '../core/model/notes.ts'
+import { causeOf } from '../core/step/causes.ts'
 import { recall } from '../core/step/logged-notes.ts'
 import type { Storage } from '../storage/common/port.ts'
 import { GlobalStatus } from '../wire/messages/codes.ts'
@@ -43,8 +44,7 @@ export class FragmentHistory {
   #ended: EndedList
   #recorder: Recorder | null = null
   /**
-   * While the log is read from its beginning: the latest begin so far, which is the only time that the log knows (Unix
-   * ms).
+   * While the log is read from its beginning: the latest time that it has told so far (Unix ms).
    */
   #replayed = 0
   #isReplaying = true
@@ -113,10 +113,11 @@ export class FragmentHistory {
   /** What earlier leaders have ended. Read it right after `lead`, before the history forgets what it has written. */
   get earlierEnds(): EarlierEnds {
     const [recorder, firstEnd, { lacksUpTo }] = [this.#recorder, this.#firstEnd, this.#ended]
+    const recorded = async () => (await recorder?.inherited()) ?? 0
     return {
+      recorded,
       list: [...this.#ended].filter(({ end }) => end.isRecalled),
-      lacksAnyAfter: async (index) =>
-        lacksUpTo > index || (firstEnd > index && ((await recorder?.inherited()) ?? 0) > index)
+      lacksAnyAfter: async (index) => lacksUpTo > index || (firstEnd > index && (await recorded()) > index)
     }
   }
 
@@ -160,10 +161,13 @@ export class FragmentHistory {
     return false
   }
 
-  /** When the transaction ended whose end is being applied (Unix ms). */
-  #endOf(beginTime: number, ago: number): number {
+  /**
+   * When the transaction ended whose end is being applied (Unix ms).
+   * @param known the last time that the log has of it
+   */
+  #endOf(known: number, ago: number): number {
     if (!this.#isReplaying) return this.#options.clock.now() - ago
-    return (this.#replayed = Math.max(this.#replayed, beginTime))
+    return (this.#replayed = Math.max(this.#replayed, known))
   }
 
   /** While a leader's writes fall behind, further commits are left out before they displace waiting rollbacks. */
@@ -188,7 +192,7 @@ export class FragmentHistory {
     // Another node leads, so all that is known here is what the log says.
     if (!recorder) recall(session)
     if (!recorder) this.#firstEnd = Math.min(this.#firstEnd, index)
-    const at = this.#endOf(session.beginTime, ago)
+    const at = this.#endOf(this.#isReplaying ? Math.min(lastTimeIn(session, status), clock.now()) : 0, ago)
     const kind = kindOf(session.notes, status, example === 'hour' || at - session.beginTime > settings.slow)
     const share = example ? NOTABLE : kind
     const hasRoom = this.#hasRoomFor(share)
@@ -214,6 +218,12 @@ export class FragmentHistory {
     if (recorder) recorder.collected()
     else this.#ended.forgetBefore(this.#busy - KEEP_MS)
   }
+}
+
+/** The last time that the log has of an ended transaction, which is mostly just its begin (Unix ms). */
+function lastTimeIn(session: Session, status: number): number {
+  const { beginTime, deadline, logged } = session
+  return Math.max(causeOf(session, status)?.kind === 'timeout' ? deadline : beginTime, logged.at(-1)?.at ?? 0)
 }
 
 /** Classifies a transaction. Notable are those that operators are likely to look for later. */

@@ -5,7 +5,8 @@ import type { Logger } from '../base/logger.ts'
 import { Retention } from '../base/retention.ts'
 import type { Clock } from '../base/runtime.ts'
 import type { LeaderView } from '../core/inspect/leader-view.ts'
-import type { Cursor, FragmentRequest, Searched, TransactionDetail, TransactionFilter } from '../operator/operator.ts'
+import type { End } from '../core/inspect/summary.ts'
+import type { Cursor, FragmentRequest, Searched, TransactionDetail } from '../operator/operator.ts'
 import { cursorAt, MAX_ITEMS, summaryIn, timelineIn } from '../operator/operator-lists.ts'
 import { TextSearch } from '../operator/text-search.ts'
 import type { LogContext } from '../replication/context.ts'
@@ -14,7 +15,7 @@ import type { Lane, StorageError } from '../storage/common/port.ts'
 import { namesXid } from '../wire/xid.ts'
 import type { Catalog, Row } from './catalog.ts'
 import type { EndedList } from './ended.ts'
-import { fits } from './fits.ts'
+import { type Filter, fits } from './fits.ts'
 import { coverageOf } from './omissions.ts'
 import { sample } from './sample.ts'
 import { type Found, search } from './search.ts'
@@ -48,6 +49,9 @@ const AWAY = 'the store does not answer'
 const SLICE = 32
 /** The history is in no hurry: it waits this many times longer than the log before it tries again. */
 const RETRY_SLOWDOWN = 20
+
+/** An end that only the log tells is a guess, which the details may still move. */
+const mayCount = ({ counted }: Filter, { at, isRecalled }: End) => !counted || isRecalled || at >= counted.from
 
 /** What the history needs of the log. */
 export type Log = Pick<LogContext, 'keys' | 'sleep' | 'abandoned'> & {
@@ -236,15 +240,18 @@ export class Recorder {
     timelines,
     withTimeouts,
     cause,
+    counted,
+    named,
     sampledSegments
   }: Omit<Extract<FragmentRequest, { ask: 'history' }>, 'ask'>): Promise<
     Found<ReturnType<typeof summaryIn>> & { searched?: Searched; triedPlain?: true }
   > {
     const most = Math.max(1, Math.min(limit, MAX_ITEMS))
-    const wanted = { ...filter, withTimeouts, cause }
+    const period = counted && { from: 0, counted: { ...counted, begunFrom: filter.from ?? 0 } }
+    const wanted = { ...filter, withTimeouts, cause, ...period }
     if (sampledSegments) return this.#sample(wanted, most, sampledSegments)
     if (timelines) return this.#search(wanted, most, after, timelineIn, { maxBytes: TIMELINE_BYTES })
-    const textSearch = filter.search === undefined ? undefined : new TextSearch(filter.search)
+    const textSearch = filter.search === undefined ? undefined : new TextSearch(filter.search, named)
     const found = await this.#search(wanted, most, after, summaryIn, { textSearch })
     if (!textSearch || this.#isOff) return found
     const { ended } = this.#options
@@ -276,7 +283,7 @@ export class Recorder {
   }
 
   #search<T extends Cursor>(
-    filter: TransactionFilter,
+    filter: Filter,
     limit: number,
     after: Cursor | undefined,
     view: (detail: TransactionDetail) => T,
@@ -322,12 +329,12 @@ export class Recorder {
     })
   }
 
-  #sample(filter: TransactionFilter, limit: number, segments: number): Promise<Found<ReturnType<typeof timelineIn>>> {
+  #sample(filter: Filter, limit: number, segments: number): Promise<Found<ReturnType<typeof timelineIn>>> {
     const { clock, ended, fragment } = this.#options
     const { from = 0, to = Number.POSITIVE_INFINITY } = filter
     return this.#serially(async (until) => {
       const unwritten = [...ended]
-        .filter(({ session: { beginTime } }) => beginTime >= from && beginTime < to)
+        .filter((one) => one.session.beginTime >= from && one.session.beginTime < to && mayCount(filter, one.end))
         .map((one) => async () => this.#writer.describe(one))
       const read = (some: readonly Row[]) => this.#read(some, until)
       const source = { rows: this.#segments.catalog.rows, read, unwritten, fragment }
@@ -367,7 +374,7 @@ export class Recorder {
    * `rest`: where the time ran out.
    */
   async #recent(
-    filter: TransactionFilter,
+    filter: Filter,
     text: TextSearch | undefined,
     limit: number,
     after: Cursor | undefined,
@@ -378,8 +385,11 @@ export class Recorder {
     let looked = 0
     const latest = Math.min(after?.begun ?? Number.POSITIVE_INFINITY, filter.to ?? Number.POSITIVE_INFINITY)
     const some = [...ended].filter(
-      ({ session: { xid, beginTime } }) =>
-        namesXid(filter.xid ?? xid, xid) && beginTime >= (filter.from ?? 0) && beginTime <= latest
+      ({ session: { xid, beginTime }, end }) =>
+        namesXid(filter.xid ?? xid, xid) &&
+        beginTime >= (filter.from ?? 0) &&
+        beginTime <= latest &&
+        mayCount(filter, end)
     )
     for (const one of some.sort((a, b) => b.session.beginTime - a.session.beginTime)) {
       const { beginTime } = one.session

@@ -2,7 +2,7 @@
 import type { Cursor, TransactionDetail } from '../operator/operator.ts'
 import { compareNewest } from '../operator/operator-lists.ts'
 import type { Row } from './catalog.ts'
-import { fits, lineRangesOf, needleOf } from './fits.ts'
+import { fits, lineRangesOf, mayCount, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
 import { relevant, type SearchOptions } from './search.ts'
 
@@ -69,12 +69,12 @@ export async function sample<T extends Cursor>(options: SampleOptions<T>): Promi
     return { items: items.sort(compareNewest), total: (factor * all.length * items.length) / (examined || 1) }
   }
   const parts = [await draw(unwritten, 1)]
-  for (const { row, factor } of interleaved(segmentsOf(options, from, to))) {
+  for (const { row, factor } of interleaved(segmentsOf(options, filter.counted?.from ?? from, to))) {
     if (clock.steady() >= until) break
     const [lines] = await read([row])
     if (!lines) continue
     const ranges = await lineRangesOf(lines, needleOf(filter), pause)
-    const inPeriod = ranges.filter(({ begun }) => begun >= from && begun < to)
+    const inPeriod = ranges.filter((one) => one.begun >= from && one.begun < to && mayCount(filter, lines, one))
     const all = inPeriod.map(
       ({ start, end }) =>
         async () =>
@@ -90,7 +90,10 @@ function segmentsOf(options: SampleOptions<unknown>, from: number, to: number): 
   const rows = relevant(options)
   const count = Math.min(options.segments, MAX_SEGMENTS)
   if (rows.length <= count) return rows.map((row) => ({ row, factor: 1 }))
-  const overlap = (row: Row) => (Math.min(row.to, to) - Math.max(row.from, from) + 1) / (row.to - row.from + 1)
+  const overlap = (row: Row) => {
+    const last = options.filter.counted ? Math.max(from, row.to + (row.lag ?? 0)) : row.to
+    return Math.max(1, Math.min(last, to) - Math.max(row.from, from) + 1) / (last - row.from + 1)
+  }
   const weights = rows.map((row) => row.count * overlap(row))
   const step = sum(weights) / count
   // Fragments look at different times, and so cover the period better together.

@@ -1,12 +1,12 @@
 // Searches the history, the newest transactions first. Reads one segment after the other until enough is found, or the
 // time is over.
 import type { Clock } from '../base/runtime.ts'
-import type { Cursor, TransactionDetail, TransactionFilter } from '../operator/operator.ts'
+import type { Cursor, TransactionDetail } from '../operator/operator.ts'
 import { compareNewest, cursorAt } from '../operator/operator-lists.ts'
 import type { TextSearch } from '../operator/text-search.ts'
 import { isNumber, timeOf, XID_SLACK_MS } from '../wire/xid.ts'
 import { NOTABLE, type Row } from './catalog.ts'
-import { fits, lineRangesOf, needleOf } from './fits.ts'
+import { type Filter, fits, lineRangesOf, mayCount, needleOf } from './fits.ts'
 import { detailIn } from './lines.ts'
 import { Sieve } from './sieve.ts'
 
@@ -20,7 +20,7 @@ const SLICE = 64
 const NEAR_MS = 5_000
 
 export interface SearchOptions<T> {
-  readonly filter: TransactionFilter
+  readonly filter: Filter
   readonly limit: number
   readonly after?: Cursor | undefined
   /** When the search ends, complete or not (ms of the steady clock). */
@@ -124,7 +124,9 @@ export function relevant({ filter, after, rows }: Pick<SearchOptions<unknown>, '
   const from = filter.from ?? 0
   const to = Math.min(filter.to ?? Number.POSITIVE_INFINITY, after?.begun ?? Number.POSITIVE_INFINITY)
   const isNotable = filter.status?.includes('Rollback')
+  const { counted } = filter
   return rows
+    .filter(({ to, lag }) => !counted || (lag === undefined ? to >= counted.begunFrom : to + lag >= counted.from))
     .filter((row) => row.to >= from && row.from <= to && (!isNotable || row.kind === NOTABLE))
     .filter((row) => time === 0 || distanceOf(row, time) <= (row.isTight ? NEAR_MS : XID_SLACK_MS))
     .sort((a, b) => b.to - a.to)
@@ -140,7 +142,7 @@ async function scan<T>(lines: Buffer, options: SearchOptions<T>, found: Map<stri
   const pause = () => new Promise<void>((resolve) => clock.defer(resolve))
   const ranges = await lineRangesOf(lines, needleOf(filter), pause)
   for (const [i, range] of ranges.entries()) {
-    if (range.begun > latest) continue
+    if (range.begun > latest || !mayCount(filter, lines, range)) continue
     if (range.begun < (filter.from ?? 0)) break
     if (fitting.size > limit && range.begun < begun) break
     const detail = detailIn(lines.toString('utf8', range.start, range.end))

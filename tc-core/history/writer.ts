@@ -31,7 +31,7 @@ const SLICE_CHARACTERS = 64 * 1024
 
 const NEW_ROW = { level: 0, isTight: true, notesOmissions: true }
 
-type Extent = Pick<Row, 'count' | 'from' | 'to' | 'hasShortened'>
+type Extent = Pick<Row, 'count' | 'from' | 'to' | 'lag' | 'hasShortened'>
 
 /** A part of a segment: one line for each ended transaction. */
 interface Piece extends Extent {
@@ -80,7 +80,16 @@ export class Writer {
     const { ended, settings } = this.#options
     const { to } = ended.omissions.periods[0]!
     const packed = await settings.packer.pack(Buffer.alloc(0))
-    const row = { ...NEW_ROW, kind: ORDINARY, bytes: packed.length, unpacked: 0, count: 0, from: to, to } as const
+    const row = {
+      ...NEW_ROW,
+      kind: ORDINARY,
+      bytes: packed.length,
+      unpacked: 0,
+      count: 0,
+      from: to,
+      to,
+      lag: 0
+    } as const
     await this.#put(packed, row, []).catch((error) => {
       // The store refuses this segment, as it may have refused the transactions. The next write tries again.
       if (!(error instanceof SeataError)) throw error
@@ -138,18 +147,17 @@ export class Writer {
     let text = ''
     let first = 0
     let hasShortened = false
+    let lastEnd = 0
     for (const [i, one] of some.entries()) {
-      text += `${lineOf(await this.describe(one), () => (hasShortened = true))}\n`
+      const detail = await this.describe(one)
+      text += `${lineOf(detail, () => (hasShortened = true))}\n`
+      lastEnd = Math.max(lastEnd, detail.ended ?? 0)
       const isLast = i === some.length - 1
       if (!isLast && i - first < SLICE && text.length < SLICE_CHARACTERS) continue
       const times = some.slice(first, i + 1).flatMap(({ session }) => timesOf(session))
-      pieces.push({
-        text: Buffer.from(text),
-        count: i + 1 - first,
-        from: Math.min(...times),
-        to: Math.max(...times),
-        hasShortened
-      })
+      const [from, to] = [Math.min(...times), Math.max(...times)]
+      const lag = Math.max(0, lastEnd - to)
+      pieces.push({ text: Buffer.from(text), count: i + 1 - first, from, to, lag, hasShortened })
       text = ''
       first = i + 1
       await this.#pause()
@@ -191,10 +199,13 @@ export class Writer {
 }
 
 function extent(parts: readonly Extent[]): Extent {
+  const to = Math.max(...parts.map(({ to }) => to))
+  const ends = parts.flatMap((part) => (part.lag === undefined ? [] : part.to + part.lag))
   return {
     count: parts.reduce((sum, { count }) => sum + count, 0),
     from: Math.min(...parts.map(({ from }) => from)),
-    to: Math.max(...parts.map(({ to }) => to)),
+    to,
+    lag: ends.length === parts.length ? Math.max(...ends) - to : undefined,
     ...(parts.some(({ hasShortened }) => hasShortened) && { hasShortened: true })
   }
 }

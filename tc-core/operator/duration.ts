@@ -1,18 +1,68 @@
-// How long a transaction has lasted for its caller. Lists, pages and traces share it, so that they agree.
-import type { Timeline } from './operator.ts'
+// The rule for times: a transaction has a duration only if both its ends were observed. Pages, lists, counts, metrics
+// and exports all follow this file.
+//
+// The log has each begin, but not when a leader has called a service or answered a caller. So a leader that inherits a
+// decided transaction repeats its phase two without knowing whether that was over long ago.
+import type { BranchDetail, Timeline, TransactionEvent } from './operator.ts'
 
-/** When the caller of a commit had its answer, which does not wait for AT branches; 0 if that is not known. */
-export function answeredAt({ status, branchList = [], events = [], detailsLost }: Timeline): number {
-  const decided = events.find(({ kind }) => kind === 'decision')?.at
-  if (!decided || detailsLost || !['Committed', 'AsyncCommitting'].includes(status)) return 0
-  const awaited = branchList.filter(({ mode }) => mode !== 'AT')
-  if (awaited.length === 0) return decided
-  const ids = new Set(awaited.map(({ id }) => id))
-  const answers = events.filter(({ kind, branch = '' }) => kind === 'answer' && ids.has(branch))
-  return Math.max(decided, ...answers.map(({ at }) => at))
+/** What the rule needs of a transaction. */
+export type Course = Pick<Timeline, 'status' | 'events' | 'declared' | 'detailsLost'> & {
+  readonly branchList?: readonly Pick<BranchDetail, 'id' | 'mode'>[] | undefined
+}
+
+/** When its last leader has taken it over (Unix ms); 0 if one leader has seen it all. */
+export const takenOverAt = ({ events = [] }: Pick<Course, 'events'>): number =>
+  events.find(({ kind }) => kind === 'leader')?.at ?? 0
+
+/** Whether its last leader has seen the decision, and so all of phase two. */
+export function isDecisionObserved(course: Pick<Course, 'events'>): boolean {
+  const since = takenOverAt(course)
+  return since === 0 || course.events!.some(({ kind, at }) => kind === 'decision' && at >= since)
+}
+
+export const isOfEngine = ({ branchList }: Pick<Course, 'branchList'>): boolean => branchList?.[0]?.mode === 'SAGA'
+
+const isCommit = ({ status }: Course) => status === 'Committed' || status === 'AsyncCommitting'
+
+/** The caller of a commit does not wait for AT branches, which only delete their undo logs. */
+function isAwaited(course: Course, { branch }: TransactionEvent): boolean {
+  return !isCommit(course) || course.branchList?.find(({ id }) => id === branch)?.mode !== 'AT'
+}
+
+/** An XA branch that its database does not know may have been finished long ago. */
+const isRefusal = ({ kind, status = '' }: TransactionEvent) =>
+  kind === 'answer' && status.includes('Failed') && !status.includes('XAER_NOTA')
+
+/** Whether the end that its last leader has seen is the real one, and no repetition. */
+export function isEndObserved(course: Course): boolean {
+  const { events = [], declared, detailsLost } = course
+  // A declared transaction has ended in the time that a restore has lost.
+  if (detailsLost || declared) return false
+  if (isDecisionObserved(course)) return true
+  const since = takenOverAt(course)
+  if (events.some((event) => event.at >= since && isRefusal(event) && isAwaited(course, event))) return true
+  // The log proves that nobody has finished a transaction that was waiting for an operator.
+  const last = events.findLast(({ kind, at }) => at < since && (kind === 'failed' || kind === 'action'))
+  const wasStopped = last?.kind === 'failed' || last?.text?.startsWith('pause ') === true
+  return wasStopped && (!isCommit(course) || course.branchList?.some(({ mode }) => mode !== 'AT') === true)
+}
+
+/** When the caller of a commit had its answer; 0 if that is not known. */
+export function answeredAt(course: Course): number {
+  // The engine of a saga answers for all its steps, which ends the transaction.
+  if (!isCommit(course) || !isEndObserved(course) || isOfEngine(course)) return 0
+  const isPart = (event: TransactionEvent) =>
+    event.kind === 'decision' || (event.kind === 'answer' && event.branch !== undefined && isAwaited(course, event))
+  return (course.events ?? []).reduce((last, event) => (isPart(event) ? Math.max(last, event.at) : last), 0)
+}
+
+/** The time until its caller had the outcome (ms); null if that is not known. */
+export function durationOf(course: Course, begun: number, ended: number): number | null {
+  return isEndObserved(course) ? (answeredAt(course) || ended) - begun : null
 }
 
 /** Adds the field `duration`, if the transaction has ended at a known time. */
 export function withDuration<T extends Timeline>(one: T): T {
-  return one.ended === null || one.detailsLost ? one : { ...one, duration: (answeredAt(one) || one.ended) - one.begun }
+  const duration = one.ended === null ? null : durationOf(one, one.begun, one.ended)
+  return duration === null ? one : { ...one, duration }
 }

@@ -1,5 +1,6 @@
 // What is shown of a transaction whose leader has changed. Times and calls are only in a leader's memory, so the next
 // one knows just what the log says: the outcome, the branches, and the notes of unusual events.
+import { isDecisionObserved, isEndObserved, isOfEngine, takenOverAt } from './duration.ts'
 import { GIVE_UP_NOTE } from './given-up.ts'
 import type { BranchDetail, TransactionDetail } from './operator.ts'
 import { isUnconfirmedNote } from './unconfirmed.ts'
@@ -7,23 +8,22 @@ import { isUnconfirmedNote } from './unconfirmed.ts'
 /** How the notes of the actions begin that end a branch without its service. */
 const ENDING_NOTES = [GIVE_UP_NOTE, 'mark ', 'skip ']
 /** Phase two leaves out branches with these statuses. */
-const UNCALLED = ['PhaseOne_Failed', 'PhaseOne_RDONLY']
+const UNCALLED = ['PhaseOne_Failed', 'PhaseOne_PrepareFailed', 'PhaseOne_RDONLY']
 
 /** Takes out what only seems to be known, and adds what follows from the log. Applying it twice changes nothing. */
 export function withLosses(detail: TransactionDetail): TransactionDetail {
   const { events, ended } = detail
-  const since = events.find(({ kind }) => kind === 'leader')?.at
-  if (since === undefined && !detail.detailsLost) return detail
+  const since = takenOverAt(detail)
+  if (since === 0 && isEndObserved(detail)) return detail
   // Versions up to 1.0 stored no flag. They dated the change of leader back to the end that they had made up.
-  if (ended !== null && (detail.detailsLost || since === ended)) {
-    const known = events.filter(
-      ({ kind, at }) => !['leader', 'end'].includes(kind) && !(kind === 'decision' && at === ended)
-    )
+  if (ended !== null && (!isEndObserved(detail) || since === ended)) {
+    // The change of leader explains why calls come so late.
+    const unknown = events.some(({ took }) => took !== undefined) ? ['end'] : ['leader', 'end']
+    const known = events.filter(({ kind, at }) => !unknown.includes(kind) && !(kind === 'decision' && at === ended))
     const branchList = detail.branchList.map((branch) => recalled(detail, branch))
     return { ...detail, detailsLost: true, ended: Math.max(ended, known.at(-1)?.at ?? 0), events: known, branchList }
   }
-  const isDecidedHere = events.some(({ kind, at }) => kind === 'decision' && at >= since!)
-  if (detail.cause === null || isDecidedHere) return detail
+  if (detail.cause === null || isDecisionObserved(detail)) return detail
   return { ...detail, branchList: detail.branchList.map((branch) => recalled(detail, branch)) }
 }
 
@@ -41,7 +41,7 @@ function recalled(detail: TransactionDetail, branch: BranchDetail): BranchDetail
  * is removed, except by the engine of a saga.
  */
 function wasFinished({ ended, status, events, branchList }: TransactionDetail, { id, done }: BranchDetail): boolean {
-  if (status === 'Finished' || branchList[0]?.mode === 'SAGA') return false
+  if (status === 'Finished' || isOfEngine({ branchList })) return false
   if (events.some((event) => event.branch === id && isUnconfirmedNote(event))) return false
   const endings = events.filter(
     ({ kind, text }) => kind === 'action' && ENDING_NOTES.some((one) => text?.startsWith(one))

@@ -172,7 +172,8 @@ const optional = {
   labels: LABELS,
   match: MATCH,
   duration: whole("Of an ended one: the time until its caller had the outcome, without AT's cleanup (ms)"),
-  detailsLost: flag('A crash has lost its duration, its times and its calls. Its outcome is certain'),
+  detailsLost: flag('A restart or failover has lost its duration, its times and its calls. Its outcome is certain'),
+  stuckSince: time('Of a rollback that is or was stuck: its decision, or its begin if that time is lost'),
   failed: time('When phase two was given up; only in the stage failed'),
   givenUp: flag('An operator has ended it without finishing its branches, so its data may still need a repair'),
   unconfirmed: flag(
@@ -454,6 +455,8 @@ export type FragmentRequest =
       readonly after?: Cursor
       /** After this time (ms), the search ends with a partial answer. */
       readonly within?: number
+      /** A search wants only matches in ids and labels. Releases before 3.0 give all. */
+      readonly named?: boolean
     }
   | { readonly ask: 'transaction'; readonly xid: string }
   /** Asks which of these transactions can no longer request a row. */
@@ -466,12 +469,18 @@ export type FragmentRequest =
       readonly filter: TransactionFilter
       readonly limit: number
       readonly after?: Cursor
+      readonly named?: boolean
       /** For the page Traces: items have their timelines, and the search reads only a few segments. */
       readonly timelines?: boolean
       /** The status Rollbacked also finds TimeoutRollbacked. */
       readonly withTimeouts?: boolean
       /** Asks for a sample of the whole period, drawn from this many segments, instead of its newest transactions. */
       readonly sampledSegments?: number
+      /**
+       * Only transactions that count in this period, see `countedAt`. `filter.from` is then a mere hint of how early
+       * they may have begun, for segments and leaders of releases before 3.0.
+       */
+      readonly counted?: { readonly from: number; readonly to: number }
       /** Only transactions with this key, see `causeKeyOf`. */
       readonly cause?: string | undefined
     }

@@ -58,6 +58,10 @@ function rangeIn(whole: string, prefixLength: number, pattern: RegExp): [start: 
   return null
 }
 
+/** An id or a label names its transaction, whereas a row or an argument may have the same number by chance. */
+export const isNamed = ({ match }: { readonly match?: Match | undefined }): boolean =>
+  ['xid', 'trace', 'label'].includes(match?.field ?? '')
+
 export class TextSearch {
   /** The text without what pasting has added. */
   readonly text: string
@@ -68,8 +72,11 @@ export class TextSearch {
   /** The pattern of the text as it was given. It is tried first, because the punctuation may be a part of the value. */
   readonly #exact: RegExp
   readonly #plain: RegExp
+  readonly #onlyNamed: boolean
 
-  constructor(pasted: string) {
+  /** @param onlyNamed see `isNamed` */
+  constructor(pasted: string, onlyNamed = false) {
+    this.#onlyNamed = onlyNamed
     this.text = plainText(pasted)
     this.#plain = new RegExp(
       sourceOf(this.text).replace(BETWEEN_WORDS, '[\\s_-]+').replaceAll('=', EQUALS.source),
@@ -84,7 +91,7 @@ export class TextSearch {
   /** The transaction with its `match`; null if it does not have the text. */
   find<T extends Searchable>(transaction: T): (T & { readonly match: Match }) | null {
     for (const match of this.#matches(transaction)) if (match) return { ...transaction, match }
-    this.hasShortened ||= isShortened(transaction)
+    this.hasShortened ||= !this.#onlyNamed && isShortened(transaction)
     return null
   }
 
@@ -96,6 +103,7 @@ export class TextSearch {
     if (traceId !== '' && traceId === (trace || traceIdOf(xid)))
       yield { field: 'trace', text: traceId, start: 0, end: traceId.length }
     for (const [label, value] of Object.entries(labels)) yield this.#in('label', value, `${label}=`)
+    if (this.#onlyNamed) return
     for (const { mode, resource, rows, applicationData } of branchList) {
       for (const { table, key } of rows) yield this.#in('row', key, `${table}:`, resource)
       if (!hasArguments(mode)) continue

@@ -36,7 +36,7 @@ export interface TraceHead {
   ended: number
   /** When a client was first told the outcome; 0 if that is not known. AT's cleanup ends later. */
   answered: number
-  /** A crash has lost the transaction's times, so it has no duration. */
+  /** Nobody has observed the transaction's end, so it has no duration: see operator/duration.ts. */
   isUntimed?: boolean | undefined
   /** An operator has ended it without finishing its branches. */
   givenUp?: boolean | undefined
@@ -121,6 +121,8 @@ export function noteSpan(head: TraceHead, span: Span, end: number): void {
   head.isJava ||= span.attribute(Attribute.Upstream) === 'java'
   head.isOutline ||= span.attribute(Attribute.Outline) === true
   if (span.attribute(Attribute.Unconfirmed) === true) head.unconfirmed = true
+  if (span.attribute(Attribute.GivenUp) === true) head.givenUp = true
+  if (span.attribute(Attribute.Untimed) === true) head.isUntimed = true
   // A Java server does not announce a timeout, so its rollback call may be the only sign of one.
   if (name === RM_CALL.rollback) head.status ||= 'Rollbacking'
   const status = textOf(span, Attribute.Status)
@@ -162,6 +164,8 @@ export function mergeHeads(a: TraceHead, b: TraceHead): TraceHead {
     isRefusedRow: a.isRefusedRow || b.isRefusedRow,
     ...((a.labels ?? b.labels) && { labels: joinLabels(a.labels, b.labels) }),
     ...((a.unconfirmed ?? b.unconfirmed) && { unconfirmed: true }),
+    ...((a.givenUp ?? b.givenUp) && { givenUp: true }),
+    ...((a.isUntimed ?? b.isUntimed) && { isUntimed: true }),
     trace: a.trace ?? b.trace,
     start: Math.min(a.start, b.start),
     last: Math.max(a.last, b.last),

@@ -151,6 +151,18 @@ test('pauses between attempts count for what failed, and of parallel calls the l
   t.is(cause.text, 'bank took 960 of 1,030 ms for a, with retries after no-answer')
 })
 
+test('only a parked request waits for a leader, because a lost one may have waited for anything', (t) => {
+  const { buffer, span } = recorder()
+  span(XID, BEGIN, 0, 1, BEGUN)
+  const commit = span(XID, COMMIT, 1, 1_000, COMMITTED)
+  span(commit, SpanName.Link, 1, 900, { 'error.type': 'lost' })
+  span(commit, SpanName.Park, 900, 1_000)
+  t.deepEqual(
+    waterfall(buffer).shares.map(({ kind, ms }) => `${kind} ${ms}`),
+    ['unknown 899', 'leader 100', 'gateway 1']
+  )
+})
+
 test('a commit without a clear answer is no failure, but a refused begin is', (t) => {
   const outcomeAfter = (name: string, values: Values) => {
     const { buffer, span } = recorder()

@@ -22,7 +22,7 @@ const page = read('reference/traces.md')
 test('the docs name every span, event and attribute, and no others', (t) => {
   const words = [...Object.values(SpanName), ...Object.values(EventName), ...Object.values(Attribute)]
   for (const word of words) t.true(page.includes(`\`${word}\``), word)
-  const named = [...page.matchAll(/`(seata\.[a-z.]+)`/g)].map(([, word]) => word!)
+  const named = [...page.matchAll(/`(seata\.[a-z._]+)`/g)].map(([, word]) => word!)
   for (const word of named) t.true((words as string[]).includes(word), word)
 })
 

@@ -37,7 +37,7 @@ test('time belongs to the next AT branch or to the preceding other one, and to b
   t.is(text({ stock: ['AT', 900] }, [{ kind: 'refused', at: 880 }, DECISION]), 'stock, phase one or lock wait')
   t.is(
     text({ stock: ['AT'], account: ['AT', 900] }, [{ kind: 'leader', at: 800 }, DECISION]),
-    'Branches without timings'
+    'After a restart or failover, 900 of 1,000 ms are unknown'
   )
 })
 

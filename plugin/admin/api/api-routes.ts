@@ -15,6 +15,7 @@ import {
   takesOutcome
 } from '../../../tc-core/operator/operator.ts'
 import { suggestionsFor } from '../../../tc-core/operator/pasted-text.ts'
+import { isNamed } from '../../../tc-core/operator/text-search.ts'
 import { actorOf, addressOf } from '../../http/caller.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
@@ -73,14 +74,16 @@ function questions(scope: FastifyInstance, options: ApiOptions): void {
 
   const list = { ...about('Live or ended transactions, the newest first', PAGE), querystring: LIST_QUERY }
   scope.get<{ Querystring: ListQuery }>(`${API}/transactions`, viewing(list), async ({ query }) => {
-    const { ended, limit, after, ...filter } = query
+    const { ended, named = false, limit, after, ...filter } = query
     if (filter.search?.trim() === '') throw new Refused(400, 'querystring/search must have a text to search for')
+    if (named && filter.search === undefined) throw new Refused(400, 'querystring/named needs search')
     const futile = whyFutile(filter, scopeOf(ended, 'ended=true'), Date.now())
     if (futile) throw new Refused(400, futile)
     const cursor = after === undefined ? {} : { after: parseCursor(after) }
-    const { next, ...page } = await transactions(filter, { ended, limit, ...cursor })
+    const { next, ...page } = await transactions(filter, { ended, named, limit, ...cursor })
+    const items = named ? page.items.filter(isNamed) : page.items
     const suggestions = filter.search !== undefined && { suggestions: suggestionsFor(filter.search) }
-    return { ...page, next: next && cursorText(next), ...suggestions }
+    return { ...page, items, next: next && cursorText(next), ...suggestions }
   })
 
   const one = { ...about('A transaction with its branches and events', TRANSACTION), params: XID_PARAM }

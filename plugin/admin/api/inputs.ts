@@ -20,6 +20,7 @@ export const LIST_QUERY = object({}, 'Which transactions', {
     'Finds live and ended transactions by an XID or its number, a trace id or traceparent, or whole words of a name, reason, label, row key or argument. Follow `next` until it is null',
     { maxLength: MAX_SEARCH }
   ),
+  named: flag('With `search`: only matches in an XID, a trace id or a label'),
   ended: flag('Ended transactions instead of live ones', { default: false }),
   limit,
   after: text('`next` of the page before')

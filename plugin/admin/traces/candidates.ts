@@ -4,6 +4,7 @@ import { page } from '../../../gateway/operations/merge.ts'
 import { type Counted, fitsNames } from '../../../tc-core/counts/report.ts'
 import { MINUTE_MS, type Outcome, REST, type Tally } from '../../../tc-core/counts/tally.ts'
 import { mergeSamples, type Sample } from '../../../tc-core/history/sample.ts'
+import { countedAt, type Interval, isWithin } from '../../../tc-core/operator/counted-at.ts'
 import type { Cursor, Timeline, TransactionFilter } from '../../../tc-core/operator/operator.ts'
 import { compareNewest } from '../../../tc-core/operator/operator-lists.ts'
 import { durationOf, MAX_NAME, newHead, shortened, type TraceHead } from '../../../tc-core/telemetry/trace-head.ts'
@@ -27,11 +28,15 @@ const AGES = [0, 1_000, 30_000]
 
 export interface Candidate {
   readonly head: TraceHead
+  /** When it counts, see `countedAt`. One that does not count yet belongs to the present (Unix ms). */
+  readonly at: number
   readonly record?: Timeline
 }
 
 export interface Candidates {
   readonly all: readonly Candidate[]
+  /** Transactions that are stuck now, also if they count in an earlier period. Empty if the period is over. */
+  readonly stillStuck: readonly Candidate[]
   /** A sample of the transactions that ended in the whole period, whether or not they stand out. */
   readonly typical: readonly Candidate[]
   /** The rollbacks that were found. `searchedTo` is where the search for them stopped; null if it is complete. */
@@ -50,15 +55,16 @@ export async function candidatesOf(
   now: number,
   shortfalls: Shortfalls
 ): Promise<Candidates> {
-  const counted = new Map(counts.reports.flatMap(({ examples }) => examples.map(({ xid, ms }) => [xid, ms])))
-  const recorded = (record: Timeline): Candidate => {
-    const head = headOf(record, now)
-    // The counts may have stored a duration that the history has lost.
-    const ms = head.isUntimed ? counted.get(head.xid) : undefined
-    return { head: ms === undefined ? head : { ...head, answered: head.start + ms, isUntimed: false }, record }
-  }
+  const counted = new Set(counts.reports.flatMap(({ examples }) => examples.map(({ xid }) => xid)))
+  const recorded = (record: Timeline): Candidate => ({
+    head: headOf(record, now),
+    at: countedAt(record) ?? now,
+    record
+  })
+  const period = { from: counts.from, to: counts.to }
+  const isCurrent = isWithin(now, period)
   const search = async (wanted: TransactionFilter, after?: Cursor, cause?: string) => {
-    const request = { filter: wanted, limit: LIMIT, ...(after && { after }), ...(cause && { cause }) }
+    const request = { filter: wanted, counted: period, limit: LIMIT, ...(after && { after }), ...(cause && { cause }) }
     const found = await shortfalls.of(
       sources.leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request })
     )
@@ -69,7 +75,7 @@ export async function candidatesOf(
   const wantsRollbacks = ['rolled-back', 'failed', undefined].includes(filter.outcome)
   const stuckCount = stuckRollbacksIn(counts.reports)
   const [live, stuckRecords, newest, rollbacks, { traces, unavailable }] = await Promise.all([
-    counts.from <= now ? liveOf(sources, filter, shortfalls) : [],
+    isCurrent ? liveOf(sources, filter, shortfalls) : [],
     stuckCount > 0 ? stuckRollbacksOf(sources, searchOf(filter, counts), shortfalls) : [],
     search(searchOf(filter, counts)),
     search(ofRollbacks, after, filter.cause),
@@ -78,17 +84,22 @@ export async function candidatesOf(
   // Leave out traces that seem open, because spans do not show whether a transaction has ended meanwhile. Also leave
   // out traces with neither a name nor an application, which only the span of the begin or of the transaction itself
   // has.
-  const sampled = traces.filter(
-    ({ head }) =>
-      (head.application !== '' || head.name !== '') &&
-      (head.ended > 0 || head.isRefused || (head.isJava && stateOf(head) !== 'open'))
-  )
-  const isUnrecorded = ({ head }: Candidate) => !counts.history || head.isJava
-  const open = counts.gateways.flatMap(({ open }) => open).map((begun) => openTrace(begun, undefined, now))
+  const isUnrecorded = ({ head }: Pick<Candidate, 'head'>) => !counts.history || head.isJava
+  // The history knows better whether a leader has lost the times, and when a stuck rollback counts.
+  const isPlain = (head: TraceHead) =>
+    head.isConfirmed && !(head.status.includes('Rollback') && (head.isHindered || head.givenUp))
+  const sampled = traces
+    .filter(({ head }) => head.application !== '' || head.name !== '')
+    .filter(({ head }) => head.ended > 0 || head.isRefused || (head.isJava && stateOf(head) !== 'open'))
+    .filter((trace) => isUnrecorded(trace) || trace.head.isRefused || isPlain(trace.head))
+    .map(({ head }) => ({ head, at: head.ended || head.last }))
+  const open = counts.gateways
+    .flatMap(({ open }) => open)
+    .map((begun) => ({ ...openTrace(begun, undefined, now), at: now }))
   const examples = (inMemory: boolean) =>
     counts.reports
       .flatMap((report) => (report.inMemory === inMemory ? report.examples : []))
-      .map((one) => exampleOf(one, filter))
+      .map((one) => exampleOf(one, filter, period))
   const services = new Map(traces.map(({ head }) => [head.xid, head.applications]))
   /**
    * Whether a trace fits the filter's name and application. The counts lump surplus names together as REST, so for that
@@ -101,10 +112,11 @@ export async function candidatesOf(
       name: shortened(name, MAX_NAME),
       services: [...applications, ...(services.get(xid) ?? [])]
     })
+  const isWanted = (head: TraceHead) => isNamed(head) && fits(head, filter)
   /** Merges the lists, and applies the filter. If a transaction is in several lists, the last one wins. */
   const fitting = (...lists: (readonly Candidate[])[]) =>
     [...new Map(lists.flat().map((one) => [one.head.xid, one])).values()].filter(
-      ({ head }) => isNamed(head) && fits(head, filter, counts)
+      ({ head, at }) => isWithin(at, period) && isWanted(head)
     )
   const [ended, rolledBack] = [newest.items.map(recorded), rollbacks.items.map(recorded)]
   const unrecorded = sampled.filter(isUnrecorded)
@@ -131,6 +143,7 @@ export async function candidatesOf(
   )
   return {
     all: fitting(open, examples(true), sampled, live.map(recorded), stuck, examples(false), spread, ended, rolledBack),
+    stillStuck: live.map(recorded).filter(({ head }) => stateOf(head) === 'stuck' && isWanted(head)),
     typical: mergeSamples([{ items: typical }], LIMIT).items,
     // Stuck rollbacks have a list of their own, but a cause lists all that it has counted.
     rolledBack: [
@@ -156,14 +169,14 @@ async function sampleOf(
   counts: Counts,
   shortfalls: Shortfalls
 ): Promise<Sample<Timeline>> {
-  const { from = 0, ...wanted } = searchOf(filter, counts)
   // Before this time, the history has only notable transactions left, which are not typical.
   const kept = counts.history?.ordinary ?? 0
   const isRollback = filter.outcome === 'rolled-back' || filter.outcome === 'failed'
-  const part = isRollback ? { from, status: 'Rollbacked' } : { from: kept < counts.to ? Math.max(from, kept) : from }
+  const from = !isRollback && kept < counts.to ? Math.max(counts.from, kept) : counts.from
+  const wanted = { ...searchOf(filter, { ...counts, from }), ...(isRollback && { status: 'Rollbacked' }) }
   const busy = counts.reports.filter(({ names }) => names.length > 0).length
   const sampledSegments = Math.max(2, Math.ceil(SAMPLED_SEGMENTS / Math.max(1, busy)))
-  const request = { filter: { ...wanted, ...part }, limit: LIMIT, sampledSegments }
+  const request = { filter: wanted, counted: { from, to: counts.to }, limit: LIMIT, sampledSegments }
   const found = await shortfalls.of(leaders.askAll({ ask: 'history', timelines: true, withTimeouts: true, ...request }))
   return mergeSamples(found?.answers ?? [], LIMIT)
 }
@@ -176,8 +189,10 @@ const withoutEllipsis = (name: string) => name.replace(/…$/, '')
  * before it finds a rare name. So the counts supply the exact name, and the latest time at which it occurs.
  */
 function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): TransactionFilter {
-  const { name, application, minMs, from, to } = filter
-  const period = { from: from ?? counts.from, to: to === undefined ? counts.to : to + 1 }
+  const { name, application, minMs } = filter
+  // The history goes by the begin, and the counts know how long before the period that may have been.
+  const durations = counts.reports.flatMap(({ names }) => names.map(({ slowest }) => slowest[0]?.[0] ?? 0))
+  const period = { from: Math.floor(counts.from - durations.reduce((a, b) => Math.max(a, b), 0)), to: counts.to }
   if (!name && !application && !minMs) return period
   const isWanted = (tally: Tally) => tally.outcome === (outcome ?? tally.outcome)
   const tallies = counts.reports.flatMap(({ names }) => names.filter(isWanted))
@@ -232,11 +247,12 @@ const isStuckRollback = (head: TraceHead) => stateOf(head) === 'stuck' && head.s
 
 const STATUS = { committed: 'Committed', 'rolled-back': 'Rollbacked', finished: 'Finished', stuck: '' } as const
 
-function exampleOf(counted: Counted, filter: TraceFilter): Candidate {
+function exampleOf(counted: Counted, filter: TraceFilter, { from, to }: Interval): Candidate {
   const { xid, name, application, outcome, begun, ms, givenUp, unconfirmed } = counted
   const end = { status: STATUS[outcome], isHindered: outcome === 'stuck', last: begun + ms, ended: begun + ms }
   // The counts have applied the filter by application.
   return {
+    at: counted.at ?? Math.min(Math.max(from, begun + ms), to - 1),
     head: {
       ...newHead(xid, begun),
       name,
@@ -249,10 +265,10 @@ function exampleOf(counted: Counted, filter: TraceFilter): Candidate {
   }
 }
 
-function fits(head: TraceHead, filter: TraceFilter, counts: Counts): boolean {
+function fits(head: TraceHead, filter: TraceFilter): boolean {
   const ms = durationOf(head)
-  const { outcome, minMs = 0, maxMs = ms, from = 0, to = counts.to } = filter
-  if (ms < minMs || ms > maxMs || head.start < from || head.start > to) return false
+  const { outcome, minMs = 0, maxMs = ms } = filter
+  if (ms < minMs || ms > maxMs) return false
   if (head.isUntimed && (minMs > 0 || filter.maxMs !== undefined)) return false
   if (outcome === 'rolled-back' && isStuckRollback(head)) return true
   return !outcome || outcome === outcomeOf(head) || outcome === stateOf(head)

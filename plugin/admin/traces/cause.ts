@@ -6,6 +6,7 @@ import { Attribute, BEGIN, isRmCall, RM_CALL, SpanName } from '../../../tc-core/
 import { isFailure } from '../../../tc-core/telemetry/trace-head.ts'
 import { isConflict, type Period, refusalsOf, resourceOf, sharesOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
+import { observedSince } from './observed.ts'
 import { serviceOf, servicesOf } from './phase-one.ts'
 import { type Code, listOf, msText, sentence } from './sentences.ts'
 import { timeoutOf } from './timeout.ts'
@@ -87,6 +88,7 @@ export function causeOf(trace: Trace, nodes: readonly SpanNode[], path: readonly
     case 'coordinator':
       return sentence(nodes.some(isJava) ? 'java' : kind, values)
     case 'unknown':
+      if (from < observedSince(trace, nodes)) return sentence('unobserved', values)
       return sentence(blamed.missing && blamed !== root ? kind : trace.record ? 'untimed' : 'outline', values)
     default:
       return sentence(kind, values)

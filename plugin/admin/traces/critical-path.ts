@@ -2,10 +2,10 @@
 // fragments are not children of the request that waits for them. So among all spans that are open at a moment, the most
 // specific one counts.
 
+import { isDecisionObserved, isOfEngine, takenOverAt } from '../../../tc-core/operator/duration.ts'
 import {
   Attribute,
   BEGIN,
-  EventName,
   isRequest,
   isRmCall,
   REGISTER,
@@ -13,6 +13,7 @@ import {
   SpanName
 } from '../../../tc-core/telemetry/span-names.ts'
 import type { Trace } from './gather.ts'
+import { observedSince } from './observed.ts'
 import { isAt, PhaseOne, serviceOf, servicesOf, type Work } from './phase-one.ts'
 import { errorOf, isJava, type SpanNode, textOf } from './tree.ts'
 import type { Kind, Share } from './views.ts'
@@ -36,15 +37,16 @@ export interface Period {
 
 export const isConflict = (span: SpanNode | undefined): boolean => errorOf(span).startsWith('LockKeyConflict')
 const lacksLeader = (span: SpanNode) =>
-  span.name === SpanName.Park ||
-  (span.name === SpanName.Link && ['lost', 'unavailable', 'uncertain'].includes(errorOf(span)))
+  span.name === SpanName.Park || (span.name === SpanName.Link && errorOf(span) === 'unavailable')
+/** Until it was lost, the leader may have been waiting for a service, for the store, or for nothing. */
+const isLost = (span: SpanNode) => span.name === SpanName.Link && ['lost', 'uncertain'].includes(errorOf(span))
 const isFailedCall = (span: SpanNode | undefined) => isRmCall(span?.name ?? '') && errorOf(span) !== ''
 const isDecision = ({ name }: SpanNode) => isRmCall(name) || /Global(Commit|Rollback|Report)$/.test(name)
 
 export function kindOf(span: SpanNode): Kind {
   const { name, above } = span
   if (!above) return 'application'
-  if (span.missing) return 'unknown'
+  if (span.missing || isLost(span)) return 'unknown'
   if (lacksLeader(span)) return 'leader'
   if (isRmCall(name)) return 'rm'
   if (name === SpanName.Append || name === SpanName.Read || 'db.system.name' in span.attributes) return 'store'
@@ -116,13 +118,17 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
       return { span, kind, rank: PRECEDENCE.indexOf(kind) * 10 + span.depth, end: awaitedUntil(span) }
     })
     .sort((a, b) => b.span.start - a.span.start)
-  const noted = trace.record?.events?.find(({ kind }) => kind === 'decision')?.at ?? root.end
+  const { record } = trace
+  const observed = observedSince(trace, nodes)
+  // An earlier leader has decided at the latest when it was replaced.
+  const latest = record?.cause && !isDecisionObserved(record) ? takenOverAt(record) : root.end
+  const noted = record?.events?.find(({ kind }) => kind === 'decision')?.at ?? latest
   const asked = nodes.find((span) => isDecision(span) && isRequest(span.name))
   // After a timeout, the caller asks later than the leader has decided.
   const first = asked && !trace.head.status.startsWith('Timeout') ? asked.start : noted
   const decided = nodes.reduce((at, span) => (isDecision(span) ? Math.min(at, span.start) : at), first)
   const phaseOne = new PhaseOne(trace, nodes, decided)
-  const explain = gapsOf(trace, nodes, decided, phaseOne)
+  const explain = gapsOf(trace, nodes, decided, phaseOne, observed)
   const path: Period[] = []
   /**
    * For each rank, the open span that ends last. Among parallel calls, that is the one that the transaction waits for.
@@ -142,7 +148,8 @@ export function criticalPath(trace: Trace, nodes: readonly SpanNode[]): Period[]
       root.end,
       best?.end ?? phaseOne.nextChange(from),
       after?.start ?? root.end,
-      from < decided ? decided : root.end
+      from < decided ? decided : root.end,
+      from < observed ? observed : root.end
     )
     const kind = best?.kind ?? explain(from, to, before, after)
     const span = best?.span ?? root
@@ -172,33 +179,42 @@ function explainsNextGap(span: SpanNode, before: SpanNode | undefined): boolean 
  * Returns a function that classifies a gap, in which no span is open, by the request or call before it and the span
  * after it.
  */
-function gapsOf({ record, head }: Trace, nodes: readonly SpanNode[], decided: number, phaseOne: PhaseOne) {
-  const root = nodes[0]!
-  const newLeader = root.events.find(({ name }) => name === EventName.LeaderChanged)?.at ?? 0
+function gapsOf(trace: Trace, nodes: readonly SpanNode[], decided: number, phaseOne: PhaseOne, observed: number) {
+  const { record, head } = trace
   // A new leader does not know when earlier branches were registered.
   const registered = nodes.filter((span) => span.name === REGISTER && errorOf(span) === '').length
   const lacksBranches = record ? registered < record.branches : head.isOutline || nodes.length === 1
+  const isWhole = !lacksBranches || (record !== undefined && observed > 0)
   const hasBegin = nodes.some(({ name }) => name === BEGIN)
-  const unknownUntil = lacksBranches ? (record && newLeader) || root.end : 0
+  const actions = record?.events?.filter(({ kind }) => kind === 'action') ?? []
+  const isSaga = record !== undefined && isOfEngine(record)
+  // Releases before 3.0 did not note when an engine has left its saga to the coordinator.
+  const lacksDecision = isSaga && record.cause !== null && !record.events?.some(({ kind }) => kind === 'decision')
   return (from: number, to: number, before: SpanNode | undefined, after: SpanNode | undefined): Kind => {
+    const isReported = from < decided && phaseOne.isReported && phaseOne.workAt(from).part !== undefined
+    const isWaiting = from < decided && phaseOne.isWaiting(from)
+    // Of this time, only what the services have reported is known.
+    if (from < observed) return isWaiting ? 'coordinator' : isReported ? 'application' : 'unknown'
     if (before && errorOf(before) !== '') {
-      if (errorOf(before) === 'leader-lost' || before.below.slice(-1).some(lacksLeader)) return 'leader'
+      // The caller chooses when it asks again.
+      if (errorOf(before) === 'leader-lost' || before.below.slice(-1).some((one) => lacksLeader(one) || isLost(one)))
+        return 'unknown'
       if (isRmCall(before.name)) return 'rm'
       if (isConflict(before) && after?.name === before.name) return 'locks'
     }
-    if (from >= decided && from <= newLeader && newLeader <= to) return 'leader'
     // The record keeps only the last of several equal failures, so the gap before it belongs to the earlier ones.
     if (from >= decided && isFailedCall(after) && after!.process === '') return 'rm'
     // A service reports that it waited for the coordinator. If requests have spans, the time outside them was spent in
     // transit.
-    if (from < decided && phaseOne.isWaiting(from)) return hasBegin ? 'gateway' : 'coordinator'
+    if (isWaiting) return hasBegin ? 'gateway' : 'coordinator'
     // Outside the time that its work report covers, the launcher waits for its begin or sends its decision.
-    if (from < decided && phaseOne.isReported)
-      return phaseOne.workAt(from).part ? 'application' : hasBegin ? 'gateway' : 'coordinator'
-    if (from < unknownUntil) return 'unknown'
-    if (from >= decided) return 'coordinator'
+    if (from < decided && phaseOne.isReported) return isReported ? 'application' : hasBegin ? 'gateway' : 'coordinator'
+    if (!isWhole || (lacksDecision && from < decided && !isRequest(after?.name ?? ''))) return 'unknown'
     // The transaction starts with its XID, a moment before the span of its begin.
-    return after?.name === BEGIN ? 'gateway' : 'application'
+    if (from < decided) return after?.name === BEGIN ? 'gateway' : 'application'
+    // The transaction may have waited for an operator, or for the engine of its saga, whose success the record lacks.
+    const mayBeEngine = isSaga && ![before, after].some((span) => isRmCall(span?.name ?? ''))
+    return mayBeEngine || actions.some(({ at }) => from < at && at <= to) ? 'unknown' : 'coordinator'
   }
 }
 

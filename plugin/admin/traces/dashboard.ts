@@ -42,26 +42,27 @@ export async function dashboardOf(
   const { all, typical, anyRollbacks } = found
   const { skip = 0 } = filter
   const byDuration = all.filter(isTimed).sort((a, b) => durationOf(b.head) - durationOf(a.head))
+  const current = [...new Map([...found.stillStuck, ...all].map((one) => [one.head.xid, one])).values()]
   const newest = (state: TraceSummary['state']) =>
-    newestFirst(all.filter(({ head }) => stateOf(head) === state)).slice(0, PAGE)
+    newestFirst(current.filter(({ head }) => stateOf(head) === state)).slice(0, PAGE)
   const [slowest, stuck, refused] = [byDuration.slice(skip, skip + PAGE), newest('stuck'), newest('refused')]
   const { rolledBack, next } = pageOfRollbacks(found, filter)
   const listed = [...slowest, ...stuck, ...refused, ...rolledBack]
   const { traces, unavailable } = await tracesOf(sources, listed, found, now)
   const summaries = new Map<string, TraceSummary>()
-  await inSlices(listed, ({ head }) => {
+  await inSlices(listed, ({ head, at }) => {
     const trace = traces.get(head.xid)
-    const summary = trace ? explained(trace) : summaryOf(head)
-    // The counts may have stored the duration before the crash.
-    summaries.set(head.xid, { ...summary, ms: summary.ms ?? summaryOf(head).ms })
+    summaries.set(head.xid, { ...(trace ? explained(trace) : summaryOf(head)), at: Math.floor(at) })
   })
+  // The counts of earlier releases have examples whose durations nobody has observed.
+  const isStillTimed = ({ head }: Candidate) => summaries.get(head.xid)?.ms !== null
   const shown = (list: readonly Candidate[]) => list.map(({ head }) => summaries.get(head.xid)!)
   return {
     ...figures,
     history: counts.history,
-    traces: all.length,
-    points: pointsOf(byDuration),
-    slowest: shown(slowest).sort((a, b) => (b.ms ?? 0) - (a.ms ?? 0)),
+    traces: current.length,
+    points: pointsOf(byDuration.filter(isStillTimed)),
+    slowest: shown(slowest.filter(isStillTimed)).sort((a, b) => (b.ms ?? 0) - (a.ms ?? 0)),
     nextSkip: skip + PAGE < byDuration.length ? skip + PAGE : null,
     causes: rankCauses(anyRollbacks, found.areRollbacksDrawn || anyRollbacks.length < figures.total.rolledBack),
     rolledBack: shown(rolledBack),
@@ -93,7 +94,7 @@ function pointsOf(byDuration: readonly Candidate[]): TraceSummary[] {
   const shuffled = byDuration.toSorted((a, b) => a.head.rank - b.head.rank)
   const unusual = shuffled.filter(({ head }) => stateOf(head) !== 'committed' || head.givenUp || head.unconfirmed)
   const points = new Set([...byDuration.slice(0, NOTABLE_POINTS), ...unusual.slice(0, NOTABLE_POINTS), ...shuffled])
-  return [...points].slice(0, MAX_POINTS).map(({ head }) => summaryOf(head))
+  return [...points].slice(0, MAX_POINTS).map(({ head, at }) => ({ ...summaryOf(head), at: Math.floor(at) }))
 }
 
 /** Builds the whole traces of the listed and the typical transactions, as far as their spans or records still exist. */
@@ -105,9 +106,9 @@ async function tracesOf({ gather, operations }: Sources, listed: readonly Candid
   // A transaction that cannot be read now is listed without its cause.
   const shortfalls = new Shortfalls()
   while (unknown.length > 0 && shortfalls.reasons.size === 0) {
-    const some = unknown.splice(0, LOOK_UPS).map(async ({ head }) => {
+    const some = unknown.splice(0, LOOK_UPS).map(async ({ head, at }) => {
       const record = await shortfalls.of(operations.transaction(head.xid))
-      if (record) wanted.set(head.xid, { head, record })
+      if (record) wanted.set(head.xid, { head, at, record })
     })
     await Promise.all(some)
   }

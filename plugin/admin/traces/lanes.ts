@@ -5,17 +5,19 @@ import { serviceOf, servicesOf } from './phase-one.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 import type { Lane } from './views.ts'
 
-/** The coordinator's own hops get a lane if they take more than this share of the time. */
+/** The coordinator's own hops, and unknown time, each get a lane if they take more than this share of the time. */
 const NOTABLE = 0.25
 
 type Bar = Lane['bars'][number]
 
+const newLane = (service: string) => ({ service, ms: 0, bars: [] as Bar[] })
+
 export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readonly Period[]): Lane[] {
   const root = nodes[0]!
   const offset = (at: number) => Math.max(0, Math.round((at - root.start) * 1000) / 1000)
-  const lanes = new Map<string, { service: string; ms: number; bars: Bar[] }>()
+  const lanes = new Map<string, ReturnType<typeof newLane>>()
   const laneOf = (service: string) => {
-    if (!lanes.has(service)) lanes.set(service, { service, ms: 0, bars: [] })
+    if (!lanes.has(service)) lanes.set(service, newLane(service))
     return lanes.get(service)!
   }
   const barOf = (phase: Bar['phase'], kind: Bar['kind'], from: number, to: number, span?: SpanNode): Bar => {
@@ -23,12 +25,12 @@ export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readon
     return { phase, kind, from: offset(from), to: offset(to), resource, error: kind === 'rm' ? errorOf(span) : '' }
   }
   for (const service of [caller, ...nodes.filter(({ name }) => name === REGISTER).map(serviceOf)]) laneOf(service)
-  const own = { service: '', ms: 0, bars: [] as Bar[] }
+  const [own, unknown] = [newLane(''), newLane('')]
   for (const { kind, from, to, span, blamed, work } of path) {
     const services =
       kind === 'application' ? servicesOf(work) : kind === 'rm' || kind === 'locks' ? [serviceOf(blamed)] : ['']
     for (const service of services.length > 0 ? services : [caller]) {
-      const lane = service === '' ? own : laneOf(service)
+      const lane = service !== '' ? laneOf(service) : kind === 'unknown' ? unknown : own
       lane.ms += to - from
       const request = [work.finished, work.began].find((one) => serviceOf(one) === service)
       if (kind === 'application')
@@ -43,5 +45,5 @@ export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readon
     const phase = cleanups.has(call) ? 'cleanup' : call.name === RM_CALL.commit ? 'commit' : 'rollback'
     laneOf(serviceOf(call)).bars.push(barOf(phase, 'rm', call.start, call.end, call))
   }
-  return [...lanes.values(), ...(own.ms > NOTABLE * (root.end - root.start) ? [own] : [])]
+  return [...lanes.values(), ...[own, unknown].filter(({ ms }) => ms > NOTABLE * (root.end - root.start))]
 }

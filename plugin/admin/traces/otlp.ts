@@ -1,6 +1,8 @@
 // Encodes a trace as OTLP JSON, which collectors accept and Jaeger opens.
 import type { Value, Values } from '../../../tc-core/telemetry/span.ts'
+import { Attribute } from '../../../tc-core/telemetry/span-names.ts'
 import { LIBRARY } from '../../../tc-core/telemetry/tracing.ts'
+import { criticalPath, sharesOf } from './critical-path.ts'
 import type { ProcessSpan, Trace } from './gather.ts'
 import { errorOf, treeOf } from './tree.ts'
 
@@ -36,9 +38,18 @@ function spanOf(span: ProcessSpan): object {
   }
 }
 
-/** The spans have the times that the console shows. Its placeholders for missing spans are left out. */
+/** The spans have the times and the marks that the console shows. Its placeholders for missing spans are left out. */
 export function otlpOf(trace: Trace): object {
-  const spans = treeOf(trace).filter((node) => node.trace !== '')
+  const { givenUp, unconfirmed } = trace.head
+  const nodes = treeOf(trace)
+  const unknown = sharesOf(criticalPath(trace, nodes)).find(({ kind }) => kind === 'unknown')
+  const marks = {
+    ...(givenUp && { [Attribute.GivenUp]: true }),
+    ...(unconfirmed && { [Attribute.Unconfirmed]: true }),
+    ...(unknown && { [Attribute.UnknownMs]: Math.round(unknown.ms) })
+  }
+  const root = { ...nodes[0]!, attributes: { ...nodes[0]!.attributes, ...marks } }
+  const spans = [root, ...nodes.slice(1)].filter((node) => node.trace !== '')
   const resourceSpans = Array.from(
     Map.groupBy(spans, ({ process }) => process),
     ([process, own]) => ({

@@ -4,6 +4,7 @@
 import { Attribute, BEGIN, REGISTER } from '../../../tc-core/telemetry/span-names.ts'
 import { HTTP_APPLICATION } from '../../../tc-core/wire/client-id.ts'
 import { BranchType } from '../../../tc-core/wire/messages/codes.ts'
+import { VETO } from '../../../tc-core/wire/own-client.ts'
 import { COORDINATOR, parseWork, totalOf, type WorkPart } from '../../../tc-core/wire/work-report.ts'
 import type { Trace } from './gather.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
@@ -40,6 +41,8 @@ export function servicesOf({ part, began, finished }: Work): string[] {
 }
 
 const isLockQuery = ({ name }: SpanNode) => name.endsWith('/GlobalLockQuery')
+/** A veto has the form of a branch, but no resource does any work for it. */
+export const isVeto = (span: SpanNode): boolean => textOf(span, Attribute.Resource) === VETO.resourceId
 const isXa = (span: SpanNode) => span.attributes[Attribute.BranchType] === BranchType.XA
 export const isAt = (span: SpanNode): boolean =>
   isLockQuery(span) || span.attributes[Attribute.BranchType] === BranchType.AT
@@ -61,7 +64,7 @@ export class PhaseOne {
   /** @param decided the time at which the decision arrived */
   constructor(trace: Trace, nodes: readonly SpanNode[], decided: number) {
     this.#launcher = trace.head.application
-    this.#requests = nodes.filter((span) => span.name === REGISTER || isLockQuery(span))
+    this.#requests = nodes.filter((span) => (span.name === REGISTER && !isVeto(span)) || isLockQuery(span))
     const services = [...new Set(this.#requests.map(serviceOf))]
     const parts = reportOf(trace, nodes)
     const silent = services.filter((name) => !parts.some(({ kind, service }) => kind === 'own' && service === name))

@@ -3,15 +3,15 @@
 import { Attribute, isRmCall } from '../../../tc-core/telemetry/span-names.ts'
 import { isConflict, type Period, refusalsOf } from './critical-path.ts'
 import type { Trace } from './gather.ts'
-import { isAt } from './phase-one.ts'
+import { isAt, isVeto } from './phase-one.ts'
 import { errorOf, type SpanNode, textOf } from './tree.ts'
 import type { ResourceUse } from './views.ts'
 
 const MAX_USES = 40
 
 export interface Contact {
-  /** The duration of a call, or of the work that belongs to a request. */
-  readonly ms: number
+  /** The duration of a call, or of the work that belongs to a request. Null if it is not known. */
+  readonly ms: number | null
   readonly caller: string
   readonly application: string
   readonly resource: string
@@ -28,7 +28,7 @@ export function contactsOf(trace: Trace, nodes: readonly SpanNode[], path: reado
   return nodes.flatMap((span) => {
     const resource = textOf(span, Attribute.Resource)
     // The leader and the gateway each record a span for the same call. Only one of them counts.
-    if (resource === '' || (span.depth > 1 && !span.above!.missing)) return []
+    if (resource === '' || isVeto(span) || (span.depth > 1 && !span.above!.missing)) return []
     const isCall = isRmCall(span.name)
     const work = periods.get(span) ?? []
     const wasRefused = work.some(({ from, to }) => refusals.some((at) => at >= from && at <= to))
@@ -39,13 +39,15 @@ export function contactsOf(trace: Trace, nodes: readonly SpanNode[], path: reado
       resource,
       isCall,
       hasFailed,
-      ms: isCall ? span.end - span.start : work.reduce((sum, { from, to }) => sum + to - from, 0)
+      ms: isCall ? tookOf(span) : work.reduce((sum, { from, to }) => sum + to - from, 0) || null
     }
   })
 }
 
+const tookOf = ({ start, end, attributes }: SpanNode) => (attributes[Attribute.Untimed] ? null : end - start)
+
 function latencyOf(contacts: readonly Contact[]): { p50: number; p99: number } {
-  const sorted = contacts.map(({ ms }) => ms).sort((a, b) => a - b)
+  const sorted = contacts.flatMap(({ ms }) => ms ?? []).sort((a, b) => a - b)
   const percentile = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0
   return { p50: percentile(0.5), p99: percentile(0.99) }
 }
@@ -63,7 +65,7 @@ export function mapOf(contacts: readonly Contact[]): ResourceUse[] {
         failures: calls.filter(({ hasFailed }) => hasFailed).length,
         conflicts: same.filter(({ isCall, hasFailed }) => hasFailed && !isCall).length,
         ...latencyOf(calls),
-        work: latencyOf(same.filter(({ isCall, ms }) => !isCall && ms > 0))
+        work: latencyOf(same.filter(({ isCall }) => !isCall))
       }
     })
     .sort((a, b) => b.calls - a.calls)

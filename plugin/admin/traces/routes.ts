@@ -84,7 +84,7 @@ export async function traceRoutes(
   scope.get<WithXid>(`${TRACES}/:xid/otlp`, { ...needs('viewer'), schema: saved }, async ({ params }) => {
     const { otlpOf } = await import('./otlp.ts')
     const { trace } = await find(params.xid)
-    if (trace.head.isUntimed) throw new Refused(404, `there are no spans of ${params.xid}: a crash has lost its times`)
+    if (trace.head.isUntimed) throw new Refused(404, `there are no spans of ${params.xid}: its times are lost`)
     return otlpOf(trace)
   })
 }

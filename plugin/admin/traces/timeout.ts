@@ -18,10 +18,11 @@ export function timeoutOf(trace: Trace, nodes: readonly SpanNode[], path: readon
   const open = report.flatMap(({ service, ms }) =>
     ms === 0 && service.startsWith(OPEN_CALL) ? service.slice(OPEN_CALL.length) : []
   )
-  const say = (last: Code, values: Record<string, string> = {}) =>
-    sentence('timeout', { application, total: msText(ms), last, others: listOf(open), ...values })
-
+  // The rollback may have begun much later, for example after a restart.
   const allowed = Math.min(ms, trace.record?.timeout || ms)
+  const say = (last: Code, values: Record<string, string> = {}) =>
+    sentence('timeout', { application, total: msText(allowed), last, others: listOf(open), ...values })
+
   const ours = ourTime(path, nodes[0]!.start + allowed)
   if (ours > allowed / 2) return say('mostlyOurs', { part: msText(ours) })
   if (open.length === 0) return say('called')

@@ -26,7 +26,7 @@ const VALUES = {
 
 const kind = oneOf(
   KINDS,
-  'Who takes the time. application is phase one, rm is phase two, gateway includes the network, leader is the wait for one, and unknown has no spans'
+  'Who takes the time. application is phase one, rm is phase two, gateway includes the network, leader is the wait for one, and unknown is what nobody has measured'
 )
 const SHARE = object(
   {
@@ -57,11 +57,17 @@ const summary = {
     'More exact than outcome. stuck: phase two of a commit or rollback does not succeed. refused: its begin was'
   ),
   start: number('Unix time in ms'),
-  ms: orNull(number('Until its caller had the outcome, or so far; null if a crash has lost that'))
+  ms: orNull(number('Until its caller had the outcome, or so far; null if nobody has observed that'))
 }
 const givenUp = flag('An operator has ended it without finishing its branches')
 const unconfirmed = flag('An XA branch has never confirmed its commit')
-const SUMMARY = object(summary, 'A trace', { cause: CAUSE, labels: LABELS, givenUp, unconfirmed })
+const SUMMARY = object(summary, 'A trace', {
+  at: time('When it counts: at its end, a stuck rollback at its decision, and any other live one now'),
+  cause: CAUSE,
+  labels: LABELS,
+  givenUp,
+  unconfirmed
+})
 
 const offset = number('After the start of the trace (ms)')
 const ROW = object(
@@ -130,7 +136,7 @@ const figures = {
   failures: number('Those that were rolled back, or stuck when they were counted'),
   rolledBack: number('Those that were rolled back, or whose rollback is stuck'),
   finished: number('Those whose outcome is not known'),
-  untimed: number('Those without a duration, because their rollback is stuck, or a crash has lost it'),
+  untimed: number('Those without a duration, because their rollback is stuck, or a restart or failover has lost it'),
   p50: orNull(number('Estimate of the median duration (ms); null if none has a duration')),
   p99: orNull(number('Likewise, of the 99th percentile (ms)'))
 }
@@ -266,8 +272,8 @@ export const TRACE_FILTER = object({}, 'Which traces', {
   minMs: number('Shortest duration'),
   maxMs: number('Longest duration'),
   range: whole('How far back, without `from` (ms)', { minimum: 1, default: 900_000 }),
-  from: time('Begun after'),
-  to: time('Begun before')
+  from: time('Start of the period in which they count'),
+  to: time('Its end')
 })
 
 export type Share = TypeOf<typeof SHARE>

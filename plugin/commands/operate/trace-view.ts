@@ -1,4 +1,5 @@
 // A trace as text: its cause, a lane for each service, and a waterfall of its spans.
+import { Attribute } from '../../../tc-core/telemetry/span-names.ts'
 import { msText } from '../../admin/traces/sentences.ts'
 import type { Lane, SpanRow, TraceView } from '../../admin/traces/views.ts'
 import { plain, short, table } from '../common/terminal.ts'
@@ -24,7 +25,11 @@ function laneOf({ service, ms, bars }: Lane, total: number): string[] {
     const bar = bars.find(({ from, to }) => from <= middle && middle < to)
     return bar ? SIGNS[bar.phase] : ' '
   })
-  return [short(service || '(no service)', 40), msText(ms), `|${cells.join('')}|`]
+  return [
+    short(service || (bars[0]?.kind === 'unknown' ? '(unknown)' : '(no service)'), 40),
+    msText(ms),
+    `|${cells.join('')}|`
+  ]
 }
 
 export function traceText(trace: TraceView): string[] {
@@ -40,7 +45,7 @@ export function traceText(trace: TraceView): string[] {
     `${'  '.repeat(span.depth)}${plain(span.name || '?')} ${short(span.subject, 40)}`,
     short(span.process, 30),
     msText(span.from),
-    msText(span.ms),
+    span.attributes[Attribute.Untimed] ? 'unknown' : msText(span.ms),
     barOf(span, ms),
     span.missing ? 'missing' : short(span.error, 120)
   ])

@@ -36,7 +36,7 @@ export function statusText(transaction: Marked & { readonly status: string }): s
   return [transaction.status, ...marksOf(transaction).map(({ label }) => `(${label})`)].join(' ')
 }
 
-const DETAILS_LOST = 'A crash has lost its times and calls. Its outcome is certain.'
+const DETAILS_LOST = 'A restart or failover has lost its times and calls. Its outcome is certain.'
 
 export function transactionTable(items: readonly TransactionSummary[], now: number): string[] {
   const columns: Record<string, false | ((one: TransactionSummary) => string)> = {

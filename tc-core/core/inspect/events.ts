@@ -11,11 +11,11 @@ import { isDeclared } from '../step/logged-notes.ts'
 import type { LeaderView } from './leader-view.ts'
 import type { End } from './summary.ts'
 
-type Seen = Pick<LeaderView, 'since' | 'inherited'>
+export type Takeover = Pick<LeaderView, 'since' | 'inherited'>
 
 /** @param branches the branches whose events are wanted */
 export function eventsOf(
-  view: Seen,
+  view: Takeover,
   session: Session,
   branches: readonly Branch[],
   end: End | null

@@ -20,7 +20,7 @@ const newestFirst = (a: Session | SeenSession, b: Session | SeenSession) => b.be
 
 export function* searchLive(
   view: LeaderView,
-  { filter, limit, after }: Extract<FragmentRequest, { ask: 'transactions' }>,
+  { filter, limit, after, named }: Extract<FragmentRequest, { ask: 'transactions' }>,
   now: number
 ): Sliced<FragmentAnswers['transactions']> {
   const budget = new WorkBudget()
@@ -38,7 +38,7 @@ export function* searchLive(
     room = newest.length + READ_AT_ONCE
   }
 
-  const search = new TextSearch(filter.search!)
+  const search = new TextSearch(filter.search!, named)
   const most = Math.max(1, Math.min(limit, MAX_ITEMS))
   const found: TransactionSummary[] = []
   for (const [i, seen] of newest.sort(newestFirst).entries()) {

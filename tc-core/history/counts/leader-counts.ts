@@ -4,6 +4,9 @@
 import type { Logger } from '../../base/logger.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { withDeadline } from '../../base/timing.ts'
+import type { Takeover } from '../../core/inspect/events.ts'
+import { measured } from '../../core/inspect/measured.ts'
+import { stuckSince } from '../../core/inspect/summary.ts'
 import type { Branch, Session } from '../../core/model/global-session.ts'
 import { isUnconfirmed } from '../../core/step/logged-notes.ts'
 import { MemoryCounts } from '../../counts/memory-counts.ts'
@@ -13,13 +16,12 @@ import { wasGivenUp } from '../../operator/given-up.ts'
 import type { Storage } from '../../storage/common/port.ts'
 import { type CountedNames, noteLongest } from '../../telemetry/counted-names.ts'
 import { SLOW_MS } from '../../telemetry/sampling.ts'
-import { BranchType, GlobalStatus } from '../../wire/messages/codes.ts'
 import type { EarlierEnds } from '../ended.ts'
 import type { ExampleOf } from '../fragment-history.ts'
 import type { Log } from '../recorder.ts'
 import type { HistorySettings } from '../settings.ts'
 import { LAST_WRITE_MS, StoredCounts } from './stored-counts.ts'
-import { countedAt, serviceIn, type Untimed, untimedLines, wasHindered } from './untimed.ts'
+import { countedAt, serviceIn, type Untimed, untimedLines } from './untimed.ts'
 
 export interface LeaderCountsOptions {
   /** Without a history, the counts stay in memory. */
@@ -28,15 +30,17 @@ export interface LeaderCountsOptions {
   readonly storage: Pick<Storage, 'lane'>
   readonly clock: Clock
   readonly logger: Logger
+  /** How many transactions had begun when this node took the lead. */
+  readonly inherited: number
 }
 
-const NO_BRANCHES: readonly Branch[] = []
 const MAX_CLIENTS = 2_000
 
 export class LeaderCounts {
   readonly #counts: StoredCounts | MemoryCounts
   readonly #stored: StoredCounts | undefined
   readonly #clock: Clock
+  readonly #takeover: Takeover
   #finished: Promise<void> | undefined
   readonly #names: CountedNames
   /** A cache of the application's name for each client id. */
@@ -46,6 +50,7 @@ export class LeaderCounts {
     const { historySettings: settings, storage, fragment, clock } = options
     this.#names = names
     this.#clock = clock
+    this.#takeover = { since: clock.now(), inherited: options.inherited }
     this.#stored =
       settings && new StoredCounts({ ...options, settings, log, earlier, lane: storage.lane(String(fragment)) })
     this.#counts = this.#stored ?? new MemoryCounts(clock)
@@ -57,7 +62,7 @@ export class LeaderCounts {
     const report = await this.#counts.report(query, () => {
       const stuck: Untimed[] = []
       for (const session of live())
-        if (session.isRollback && wasHindered(session)) stuck.push({ session, outcome: 'rolled-back', at: 0 })
+        if (session.isRollback && stuckSince(session)) stuck.push({ session, outcome: 'rolled-back', at: 0 })
       return (lines = untimedLines(stuck))
     })
     const { names } = await reportOf(lines, query, this.#clock)
@@ -88,11 +93,15 @@ export class LeaderCounts {
   ended(session: Session, status: number): ExampleOf {
     const now = this.#clock.now()
     const { applicationId, transactionName, beginTime, xid, branches, notes } = session
-    const ms = Math.max(0, durationOf(session, status, now))
+    const ms = measured(this.#takeover, session, status, now)
     const series = this.#names.count(applicationId, transactionName, outcomeOf(status), ms, now)
     const tally = this.#counts.tallyOf(series, now, countedAt(session, series.outcome, now))
     this.#addServices(tally, branches)
     if (notes?.done) this.#addServices(tally, notes.done)
+    if (ms === null) {
+      tally.count++
+      return null
+    }
     const givenUp = notes !== null && notes.list.length > 0 && wasGivenUp(notes.list)
     if (!countIn(tally, ms, beginTime, xid, givenUp, isUnconfirmed(session)) || ms < SLOW_MS) return null
     return noteLongest(series, ms) ? 'hour' : 'minute'
@@ -109,16 +118,4 @@ export class LeaderCounts {
       addService(tally, application)
     }
   }
-}
-
-/** The caller of a commit does not wait for AT branches, which only delete their undo logs. */
-function durationOf({ beginTime, branches, notes }: Session, status: number, now: number): number {
-  if (status !== GlobalStatus.Committed || !notes?.decidedAt) return now - beginTime
-  return Math.max(notes.decidedAt - beginTime, awaitedUntil(branches), awaitedUntil(notes.done ?? NO_BRANCHES))
-}
-
-function awaitedUntil(branches: readonly Branch[]): number {
-  let last = 0
-  for (const { branchType, until } of branches) if (branchType !== BranchType.AT && until > last) last = until
-  return last
 }

@@ -6,7 +6,7 @@ import { Retention } from '../../base/retention.ts'
 import type { Clock } from '../../base/runtime.ts'
 import { Batch } from '../../counts/batch.ts'
 import { type CountQuery, type CountReport, reportOf } from '../../counts/report.ts'
-import { KEPT_MS, type Key, type Tally, timeIn } from '../../counts/tally.ts'
+import { HOUR_MS, KEPT_MS, type Key, MINUTE_MS, type Tally, timeIn } from '../../counts/tally.ts'
 import { Abandoned, type SlotOptions } from '../../replication/slot.ts'
 import type { Lane } from '../../storage/common/port.ts'
 import type { EarlierEnds } from '../ended.ts'
@@ -182,7 +182,8 @@ export class StoredCounts {
     if (!this.#earlier) return { lines: [], gaps: [] }
     const none = { index: 0, at: this.#lead.at }
     const counted = this.#pages.writes.reduce((last, one) => (one.index >= last.index ? one : last), none)
-    return recover(this.#earlier, counted, this.#lead.at)
+    const latest = { from: counted.at - HOUR_MS, to: Number.POSITIVE_INFINITY, step: MINUTE_MS }
+    return recover(this.#earlier, counted, this.#lead.at, async () => (await this.#pages.linesOf(latest)) ?? [])
   }
 
   /** False: another leader has written first, so try again. */
@@ -218,17 +219,18 @@ export class StoredCounts {
     if (this.#queries >= MAX_QUERIES) throw new Error('too many questions at the same time: try again')
     this.#queries++
     try {
-      const { lines, gaps } = await this.#serially(() => this.#read(query, unfinished))
+      const { stored, lines, gaps } = await this.#serially(() => this.#read(query, unfinished))
       const { since, minutesSince } = this.#pages.reach
+      // A stored line has only the start of its minute or hour, whereas the catalog knows the first count.
       const first = lines.reduce((min, line) => Math.min(min, timeIn(line)), since ?? Number.POSITIVE_INFINITY)
-      const sums = await reportOf(lines, query, this.#options.clock)
+      const sums = await reportOf([...stored, ...lines], query, this.#options.clock)
       return { ...sums, since: Number.isFinite(first) ? first : null, minutesSince, inMemory: false, gaps }
     } finally {
       this.#queries--
     }
   }
 
-  async #read(query: CountQuery, unfinished: () => string[]): Promise<Recovered> {
+  async #read(query: CountQuery, unfinished: () => string[]): Promise<Recovered & { stored: string[] }> {
     const segments = this.#segments
     // The previous leader writes its last counts after it has handed over.
     if ((await segments.read([segments.newest + 1]))[0]) await segments.find()
@@ -236,7 +238,8 @@ export class StoredCounts {
     if (!stored) throw new Error('the store does not have the newest counts yet: try again')
     const { lines, gaps } = await this.#recovered()
     return {
-      lines: [...stored, ...lines, ...this.#waiting.flatMap(({ batch }) => batch.lines), ...unfinished()],
+      stored,
+      lines: [...lines, ...this.#waiting.flatMap(({ batch }) => batch.lines), ...unfinished()],
       gaps: [...(segments.catalog.omissions ?? []), ...gaps]
     }
   }

@@ -1,4 +1,5 @@
 // Counts transactions that have no duration: stuck rollbacks, and those whose times a crash has lost.
+import { stuckSince } from '../../core/inspect/summary.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import { allBranches } from '../../core/step/branches.ts'
 import { Batch } from '../../counts/batch.ts'
@@ -13,17 +14,9 @@ export interface Untimed {
   readonly at: number
 }
 
-/** Whether phase two has failed, or has waited for an operator. */
-export function wasHindered({ notes }: Session): boolean {
-  return notes !== null && (notes.attempts > 0 || notes.list.some(({ kind }) => kind === 'failed' || kind === 'action'))
-}
-
-/**
- * When a transaction counts (Unix ms). A stuck rollback counts from its decision on, and stays in that minute, so that
- * its repair does not look like a wave of new rollbacks.
- */
+/** When a transaction counts (Unix ms): see operator/counted-at.ts. */
 export function countedAt(session: Session, outcome: Outcome, ended: number): number {
-  return outcome === 'rolled-back' && wasHindered(session) ? session.notes!.decidedAt || session.beginTime : ended
+  return (outcome === 'rolled-back' && stuckSince(session)) || ended
 }
 
 export function serviceIn(clientId: string): string {

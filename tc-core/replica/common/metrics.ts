@@ -1,6 +1,8 @@
 // A node's metrics: transactions as in Seata's own meters, fragments, their logs, and the store.
 
 import type { StoreFailure } from '../../base/store-failure.ts'
+import type { Takeover } from '../../core/inspect/events.ts'
+import { measured } from '../../core/inspect/measured.ts'
 import { SessionBegun, StatusChanged } from '../../core/model/effects.ts'
 import type { Session } from '../../core/model/global-session.ts'
 import type { State } from '../../core/state/state.ts'
@@ -45,6 +47,8 @@ const MAX_APPLICATIONS = 500
  */
 const INTERVAL_MS = 10_000
 
+const NO_TAKEOVER: Takeover = { since: 0, inherited: 0 }
+
 /** Outcomes of transactions, in Seata's terms. */
 type Outcome = 'committed' | 'rollbacked' | 'failed' | '2phaseTimeout' | 'AfterCommitted' | 'AfterRollbacked'
 
@@ -52,6 +56,8 @@ type Names = Pick<Session, 'applicationId' | 'transactionServiceGroup'>
 
 interface Interval {
   count: number
+  /** Those with a known duration. */
+  timed: number
   ms: number
   max: number
 }
@@ -68,11 +74,13 @@ class Application {
     this.names = names
   }
 
-  add(what: Outcome, ms: number): void {
+  add(what: Outcome, ms: number | null): void {
     this.total.set(what, (this.total.get(what) ?? 0) + 1)
     let interval = this.now.get(what)
-    if (!interval) this.now.set(what, (interval = { count: 0, ms: 0, max: 0 }))
+    if (!interval) this.now.set(what, (interval = { count: 0, timed: 0, ms: 0, max: 0 }))
     interval.count++
+    if (ms === null) return
+    interval.timed++
     interval.ms += ms
     interval.max = Math.max(interval.max, ms)
   }
@@ -181,7 +189,7 @@ export class NodeMetrics {
   }
 
   /** Counts the results of a step. */
-  stepped(out: Outputs, state: State, now: number): void {
+  stepped(out: Outputs, state: State, now: number, takeover: Takeover = NO_TAKEOVER): void {
     this.#rotate(now)
     for (const effect of out.effects) {
       if (effect.type === SessionBegun.code) this.#application(effect).active++
@@ -200,7 +208,8 @@ export class NodeMetrics {
       application.active--
       this.#countAttempt(session, status, now)
       const what = outcomeOf(before, status)
-      if (what) application.add(what, now - session.beginTime)
+      if (what)
+        application.add(what, measured(takeover, session, status, now) === null ? null : now - session.beginTime)
     }
   }
 
@@ -330,14 +339,14 @@ export class NodeMetrics {
       add('counter', 'active', active)
       for (const [what, value] of total) {
         add('counter', what, value)
-        const { count, ms, max } = last.get(what) ?? { count: 0, ms: 0, max: 0 }
+        const { count, timed, ms, max } = last.get(what) ?? { count: 0, timed: 0, ms: 0, max: 0 }
         add('summary', what, count, 'count')
         add('summary', what, count, 'total')
         add('summary', what, (count * 1000) / INTERVAL_MS, 'tps')
-        add('timer', what, count, 'count')
+        add('timer', what, timed, 'count')
         add('timer', what, ms, 'total')
         add('timer', what, max, 'max')
-        add('timer', what, count === 0 ? 0 : ms / count, 'average')
+        add('timer', what, timed === 0 ? 0 : ms / timed, 'average')
       }
     }
     return samples

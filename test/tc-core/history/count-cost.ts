@@ -20,6 +20,7 @@ const historySettings = HistorySettings.of({ ...DEFAULT_HISTORY, fragments: 1 })
 const counts = new LeaderCounts(new CountedNames(), log, {
   historySettings,
   fragment: 0,
+  inherited: 0,
   storage: openMemory(),
   clock,
   logger: console

@@ -12,7 +12,7 @@ import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import { NORMAL } from '../../sim/kv.ts'
 import { slowTest } from '../../support/slow-test.ts'
 import { syncPacker } from '../../support/sync-packer.ts'
-import { session } from './sessions.ts'
+import { session, xidOf } from './sessions.ts'
 import { HistoryWorld, KEYS } from './world.ts'
 
 function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes, faults: (lane: Lane) => Partial<Lane> = () => ({})) {
@@ -41,7 +41,7 @@ function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes, faults: (lane: Lane) 
     return promise
   }
   let index = 0
-  const lead = (earlier?: EarlierEnds) => {
+  const lead = (earlier?: EarlierEnds, inherited = 0) => {
     let isOver = false
     const log = {
       keys: KEYS,
@@ -52,7 +52,7 @@ function fragment(seed = 1, bytes = DEFAULT_HISTORY.bytes, faults: (lane: Lane) 
     const counts = new LeaderCounts(
       new CountedNames(),
       log,
-      { historySettings, fragment: 0, storage, clock, logger },
+      { historySettings, fragment: 0, storage, clock, logger, inherited },
       earlier
     )
     const report = (step = HOUR_MS, from = 0) => answer(counts.report({ from, to: clock.now() + step, step }))
@@ -115,11 +115,12 @@ test('a kill loses only the last seconds, and an end that is not in the log is n
 })
 
 /** The ends of these records, as a follower has seen them. */
-function seen(at: number, indexes: readonly number[], lacksUpTo = 0): EarlierEnds {
+function seen(at: number, indexes: readonly number[], lacksUpTo = 0, recorded = 0): EarlierEnds {
   const end = { status: GlobalStatus.Rollbacked, at }
   return {
     list: indexes.map((index) => ({ session: session({ n: index, begun: at, name: 'pay' }), end, index }) as Ended),
-    lacksAnyAfter: async (index) => lacksUpTo > index
+    lacksAnyAfter: async (index) => lacksUpTo > index,
+    recorded: async () => recorded
   }
 }
 
@@ -141,6 +142,42 @@ test('the next leader counts once what a killed one has not written, without dur
     }
     next.kill()
   }
+})
+
+test('an example is taken back if the history has lost its times, and its count stays', async (t) => {
+  const { world, clock, lead } = fragment()
+  const [first, at] = [lead(), clock.now()]
+  for (let i = 0; i < 2; i++) first.end(0)
+  const { index } = first.log.position
+  await world.pass(4_000)
+  first.kill()
+  const second = lead(seen(at, [index - 1, index], 0, index - 1))
+  const kept = { examples: { length: 1, 0: { xid: xidOf(index - 1, at) } }, names: [{ count: 2 }] }
+  t.like(await second.report(), kept)
+  await world.pass(4_000)
+  t.like(await lead().report(MINUTE_MS), kept)
+})
+
+test('a repeated phase two is counted without a duration, unlike one that this leader has decided', async (t) => {
+  const { clock, lead } = fragment()
+  const { counts, report } = lead(undefined, 2)
+  for (const n of [1, 2, 3]) {
+    const one = session({ n, begun: clock.now() - 1_000 * n, name: 'pay' })
+    if (n === 2) one.notes = Object.assign(new Notes<never>(), { decidedAt: clock.now() })
+    counts.ended(one, GlobalStatus.Rollbacked)
+  }
+  t.like(await report(), { names: [{ count: 3 }], examples: { length: 2, 0: { ms: 3_000 }, 1: { ms: 2_000 } } })
+})
+
+test('the counts begin with the first one, and not with its minute or hour', async (t) => {
+  const { world, clock, lead } = fragment()
+  await world.pass(HOUR_MS - (clock.now() % HOUR_MS) + 46.5 * MINUTE_MS)
+  const [leader, since] = [lead(), clock.now()]
+  for (let i = 0; i < 30; i++) {
+    leader.end()
+    await world.pass(4_000)
+  }
+  for (const step of [MINUTE_MS, HOUR_MS]) t.like(await leader.report(step), { since })
 })
 
 test('a frozen leader does not write again what its successor has counted', async (t) => {

@@ -95,8 +95,10 @@ for (const [seed, snapshotRecords] of [
         kept.map((resource) => [resource, `PhaseTwo_${status}`, true, true])
       )
       t.is((await ask(`traces/${xid}/otlp`)).ok, !detailsLost)
-      if (detailsLost)
-        t.deepEqual([duration, ms, lanes, events.map(({ kind }) => kind)], [undefined, null, [], ['begin']])
+      // The next leader may have repeated phase two.
+      const since = events.find(({ kind }) => kind === 'leader')?.at ?? Number.POSITIVE_INFINITY
+      const early = events.filter(({ kind, at }) => at < since || kind === 'end').map(({ kind }) => kind)
+      if (detailsLost) t.deepEqual([duration, ms, lanes, early], [undefined, null, [], ['begin']])
       else t.true(duration! >= atLeast - 1 && ms! >= atLeast - 1 && events.at(-1)!.kind === 'end', xid)
     }
     const lost = items.find(({ detailsLost }) => detailsLost)
@@ -104,6 +106,6 @@ for (const [seed, snapshotRecords] of [
     const print = async (command: string) =>
       (await runCommand(['tx', command, lost.xid, '--at', running.at])).join('\n')
     t.regex(await print('show'), /^ended +at an unknown time.*PhaseTwo_.*at least 1/ms)
-    t.regex(await print('trace'), /duration unknown\n.*A crash has lost its times\.$/)
+    t.regex(await print('trace'), /duration unknown\n.*A restart or failover has lost its times\.$/)
   })
 }

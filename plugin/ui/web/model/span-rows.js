@@ -9,6 +9,25 @@ const NOTABLE = 0.1
 export const waitOf = ({ critical }) => critical.reduce((sum, { from, to }) => sum + to - from, 0)
 
 /**
+ * The span with the longest wait, and the period that shows it. The root has the waits between other spans, so the
+ * period then reaches the spans before and after it.
+ * @param {readonly SpanRow[]} spans
+ */
+export function longestWait(spans) {
+  const waits = spans.flatMap(({ id, depth, critical }) => critical.map(({ from, to }) => ({ id, depth, from, to })))
+  const longest = waits.sort((a, b) => b.to - b.from - (a.to - a.from))[0]
+  if (!longest || longest.depth > 0) return longest
+  const middle = (longest.from + longest.to) / 2
+  const others = spans.filter(({ depth }) => depth === 1)
+  const before = others.findLast(({ from }) => from < middle)
+  const after = others.find(({ from }) => from >= middle)
+  const from = Math.min(longest.from, before ? before.from + before.ms : middle)
+  const to = Math.max(longest.to, after?.from ?? middle)
+  const margin = (to - from) * 0.05
+  return { ...longest, from: from - margin, to: to + margin }
+}
+
+/**
  * The ids of the spans that fit, and of their ancestors.
  * @param {readonly SpanRow[]} spans
  * @param {(span: SpanRow) => boolean} fits

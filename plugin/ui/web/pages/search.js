@@ -1,4 +1,5 @@
 // The results of a search, and what it has covered. The search text is in the URL, so a search can be shared.
+
 import { waterfallLink } from '../model/traces.js'
 import { Incomplete, Name, Notice, Trouble, toneOf, Xid } from '../parts/basic.js'
 import { ExportMenu } from '../parts/export-menu.js'
@@ -6,6 +7,7 @@ import { html } from '../parts/html.js'
 import { repeats } from '../parts/search-box.js'
 import { Table } from '../parts/table.js'
 import { shownColumns, transactionColumns } from '../parts/transaction-columns.js'
+import { namedFirst } from '../server/found.js'
 import { useSearch } from '../server/search.js'
 import { route, searchLink } from '../state/route.js'
 import { count, time } from '../texts/format.js'
@@ -64,16 +66,6 @@ function Results({ text }) {
     }
     ${data && !busy && items.length === 0 && html`<p class="quiet">${t('search.hint')}</p>`}
   `
-}
-
-/**
- * An id or a label names its transaction, whereas a row or an argument may have the same number by chance.
- * @param {readonly TransactionSummary[]} items
- */
-function namedFirst(items) {
-  const isNamed = (/** @type {TransactionSummary} */ { match }) =>
-    ['xid', 'trace', 'label'].includes(match?.field ?? '')
-  return items.toSorted((a, b) => Number(isNamed(b)) - Number(isNamed(a)))
 }
 
 /** @param {{ texts: readonly string[] }} props */

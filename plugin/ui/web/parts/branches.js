@@ -69,7 +69,9 @@ function Resource({ id, mode, resource, client, provider, key, applicationData }
 
 /** @param {BranchDetail} branch */
 function BranchStatus({ status, done, called }) {
-  const tone = done ? 'good' : called ? 'warn' : /Failed|Timeout/.test(status) ? 'bad' : 'open'
+  // A branch that has failed needs no phase two, so it is done too.
+  const hasFailed = /Failed|Timeout/.test(status)
+  const tone = done && !hasFailed ? 'good' : done || called ? 'warn' : hasFailed ? 'bad' : 'open'
   return html`<span class=${`badge ${tone}`} title=${status}>${called ? t('branch.called') : named('answer', status)}</span>`
 }
 

@@ -1,6 +1,7 @@
 // Exports all transactions that fit the filter, page by page.
 import { useRef, useState } from 'preact/hooks'
 import { csvOf, download } from '../model/export.js'
+import { namedFirst } from '../server/found.js'
 import { get } from '../server/http.js'
 import { count } from '../texts/format.js'
 import { named, t, visible } from '../texts/text.js'
@@ -34,7 +35,7 @@ export function ExportMenu({ query, disabled = false }) {
     setDone(0)
     try {
       const { items, unavailable, isCut } = await all(query, signal, setDone)
-      save(kind, items)
+      save(kind, namedFirst(items))
       if (isCut) setNote(t('export.cut', { number: count(items.length) }))
       if (unavailable.length > 0)
         setNote(t('incomplete', { count: unavailable.length, fragments: unavailable.join(', ') }))

@@ -27,7 +27,8 @@ export function Scatter({ of, onPeriod }) {
   const levels = points.map(({ ms }) => level(ms))
   const low = Math.floor(Math.min(...levels))
   const high = Math.max(low + 1, ...levels) + 0.2
-  const x = (/** @type {number} */ at) => Math.min(1, Math.max(0, (at - from) / (to - from)))
+  const x = (/** @type {{ start: number, at?: number }} */ { start, at = start }) =>
+    Math.min(1, Math.max(0, (at - from) / (to - from)))
   const y = (/** @type {number | null} */ ms) => percent(1 - (level(ms) - low) / (high - low))
   const lines = Array.from({ length: Math.floor(high - low) + 1 }, (_, i) => 10 ** (low + i))
   const dots = useMemo(
@@ -36,20 +37,20 @@ export function Scatter({ of, onPeriod }) {
         (
           point
         ) => html`<a key=${point.xid} class=${dotOf(point)} href=${waterfallLink(point.xid)} tabindex="-1" draggable=${false}
-          style=${{ left: percent(x(point.start)), top: y(point.ms) }} onPointerEnter=${() => setNear(point)} onPointerLeave=${() => setNear(null)}></a>`
+          style=${{ left: percent(x(point)), top: y(point.ms) }} onPointerEnter=${() => setNear(point)} onPointerLeave=${() => setNear(null)}></a>`
       ),
     [of]
   )
   return html`<div class="scatter" aria-hidden="true" onPointerDown=${drag.start}>
     ${lines.map((ms) => html`<div key=${ms} class="level" style=${{ top: y(ms) }}><span>${ms < 1000 ? exact(ms) : t('unit.s', { n: ms / 1000 })}</span></div>`)}
-    ${ticksOf(from, to, 6, STEPS).map((at) => html`<div key=${at} class="moment" style=${{ left: percent(x(at)) }}><span>${to - from > 2 * DAY_MS ? time(at, { today: 0 }).slice(5, -3) : time(at, { today: at })}</span></div>`)}
+    ${ticksOf(from, to, 6, STEPS).map((at) => html`<div key=${at} class="moment" style=${{ left: percent(x({ start: at })) }}><span>${to - from > 2 * DAY_MS ? time(at, { today: 0 }).slice(5, -3) : time(at, { today: at })}</span></div>`)}
     <div>${dots}</div>
     ${drag.selection}
     ${
       near &&
-      html`<div class=${`tip ${x(near.start) > 0.5 ? 'before' : ''}`} style=${{ left: percent(x(near.start)), top: y(near.ms) }}>
+      html`<div class=${`tip ${x(near) > 0.5 ? 'before' : ''}`} style=${{ left: percent(x(near)), top: y(near.ms) }}>
         <strong><${Name} text=${near.name} /></strong>
-        <span>${exact(near.ms)} · ${t(markOf(near) ?? `traceOutcome.${near.state}`)} · ${time(near.start)}</span>
+        <span>${exact(near.ms)} · ${t(markOf(near) ?? `traceOutcome.${near.state}`)} · ${time(near.at ?? near.start)}</span>
       </div>`
     }
   </div>`

@@ -54,7 +54,7 @@ function ServiceLanes({ of: { lanes, ms, outline } }) {
     </div>
     ${lanes.map(
       (lane, n) => html`<div key=${n} class=${lane.ms === longest ? 'service longest' : 'service'}>
-        <span><${Name} text=${lane.service || t('trace.noService')} /></span>
+        <span><${Name} text=${lane.service || t(lane.bars[0]?.kind === 'unknown' ? 'timeKind.unknown' : 'trace.noService')} /></span>
         <div aria-hidden="true">
           ${lane.bars.map(
             (bar, i) => html`<i key=${i} data-kind=${bar.kind} data-phase=${bar.error === '' ? bar.phase : 'error'}

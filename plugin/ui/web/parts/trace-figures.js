@@ -49,7 +49,12 @@ export function figureColumns({ isEstimate, gaps }) {
   const sign = isEstimate ? '≈ ' : gaps.length > 0 ? '≥ ' : ''
   return [
     { key: 'count', kind, label: t('column.transactions'), cell: (row) => `${sign}${count(row.count)}` },
-    { key: 'rate', kind, label: t('traces.rate'), cell: ({ rate }) => (rate < 0.01 ? '< 0.01' : figure(rate)) },
+    {
+      key: 'rate',
+      kind,
+      label: t('traces.rate'),
+      cell: ({ rate }) => (rate < 0.01 && sign === '' ? '< 0.01' : `${sign}${figure(rate)}`)
+    },
     {
       key: 'rolledBack',
       kind,
@@ -65,6 +70,7 @@ export function figureColumns({ isEstimate, gaps }) {
 export function Coverage({ of: { counted, history, total } }) {
   const { since, inMemorySince, gateways, stuckRollbacks } = counted
   const sentences = [
+    t('traces.period'),
     inMemorySince === null
       ? t('traces.counted', { time: time(since) })
       : t('traces.inMemory', { time: time(inMemorySince) }),

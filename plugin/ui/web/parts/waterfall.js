@@ -1,6 +1,6 @@
 // The spans of a trace on a linear axis. Only the rows in view are drawn, so thousands of spans stay quick.
 import { useMemo, useRef, useState } from 'preact/hooks'
-import { notable, rowsOf, waitOf } from '../model/span-rows.js'
+import { longestWait, notable, rowsOf, waitOf } from '../model/span-rows.js'
 import { exact, figure, percent, ticksOf } from '../model/traces.js'
 import { t, visible } from '../texts/text.js'
 import { Name } from './basic.js'
@@ -57,13 +57,11 @@ export function Waterfall({ of: { spans, ms } }) {
   }
   const zoomTo = (/** @type {SpanRow} */ span) => zoom(span.from - span.ms * 0.05, span.from + span.ms * 1.05)
   const showLongest = () => {
-    const longest = spans
-      .flatMap((span) => span.critical.map((one) => ({ ...one, span })))
-      .sort((a, b) => b.to - b.from - (a.to - a.from))[0]
+    const longest = longestWait(spans)
     if (!longest) return
     setSearch('')
     setFolding({ all: true, own: {} })
-    setChosen(longest.span.id)
+    setChosen(longest.id)
     zoom(longest.from, longest.to)
   }
   const inView = useDrag((a, b) => zoom(from + a * width, from + b * width))
@@ -122,6 +120,9 @@ export function Waterfall({ of: { spans, ms } }) {
   </section>`
 }
 
+/** @param {SpanRow} span */
+const tookOf = ({ ms, attributes }) => (attributes['seata.duration.unknown'] ? null : ms)
+
 /** @type {(from: number, to: number, view: Period) => object} */
 function placeOf(from, to, [start, end]) {
   const share = (/** @type {number} */ at) => Math.min(1, Math.max(0, (at - start) / (end - start)))
@@ -169,7 +170,7 @@ function Row({ row: { span, isOpen, critical }, view, isChosen, onChoose, onFold
       ${!missing && critical.length > 0 && html`<${Path} periods=${critical} view=${view} />`}
       ${marks.map(({ name, at }, i) => at >= view[0] && at <= view[1] && html`<i key=${i} class="event" title=${name} style=${placeOf(at, at, view)}></i>`)}
     </div>
-    <span class="took">${missing ? '–' : exact(ms)}</span>
+    <span class="took">${missing ? '–' : exact(tookOf(span))}</span>
   </div>`
 }
 
@@ -185,7 +186,7 @@ function Detail({ of, onZoom, onClose }) {
     </div>
     ${of.missing && html`<p>${t('trace.missing')}</p>`}
     ${of.error !== '' && html`<p class="bad-text"><${Name} text=${of.error} whole /></p>`}
-    ${pairs({ [t('column.process')]: of.process, [t('column.begun')]: `+${exact(of.from)}`, [t('column.duration')]: exact(of.ms), [t('trace.critical')]: exact(waitOf(of)) })}
+    ${pairs({ [t('column.process')]: of.process, [t('column.begun')]: `+${exact(of.from)}`, [t('column.duration')]: exact(tookOf(of)), [t('trace.critical')]: exact(waitOf(of)) })}
     ${pairs(of.attributes)}
     ${of.events.map(({ name, at, attributes }, i) => html`<h3 key=${i}>${name} <span class="quiet">+${exact(at)}</span></h3>${pairs(attributes)}`)}
   </div>`

@@ -51,6 +51,8 @@ test('a label finds open, ended and timed-out transactions together, and shows e
     t.deepEqual(searched, { since: items[2].begun, gaps: [] })
     t.deepEqual((await search('#４７１１,')).items, items)
     t.like(await search('订单号：4711'), { items: [], suggestions: ['4711'] })
+    t.deepEqual((await search('4711', '&named=true')).items, items)
+    t.regex((await get('transactions?named=true')).error, /needs search/)
     t.deepEqual((await search('4711', '&ended=true')).items, items.slice(1))
     t.deepEqual((await search('4711', `&after=${(await search('4711', '&limit=1')).next}`)).items, items.slice(1))
   })
