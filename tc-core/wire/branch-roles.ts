@@ -1,7 +1,8 @@
-// What our client says of a TCC branch in its application data, so that a rollback can pass a failing refund. The
-// log keeps that data anyway, and all other servers and clients ignore the field `role`.
+// What our client says of a TCC branch in its application data, so that phase two need not wait for it. The log keeps
+// that data anyway, and all other servers and clients ignore these fields.
 
 /**
+ * The role lets a rollback pass a failing refund.
  * - `action`: a TCC action or a message, in which no other branch is nested.
  * - `outerAction`: a TCC action in which other branches may be nested.
  * - `step`: a saga step with external effects, which is nested in no other branch.
@@ -21,4 +22,12 @@ export function roleIn(applicationData: string): BranchRole | undefined {
   } catch {
     return undefined
   }
+}
+
+/**
+ * Whether the branch's commit changes nothing that the TM's caller could read. The field comes first, so that no commit
+ * has to parse the data.
+ */
+export function hasUnseenCommit(applicationData: string): boolean {
+  return applicationData.startsWith('{"unseenCommit":true,')
 }

@@ -63,6 +63,8 @@ export class Judges {
   /** XA branches that their database has lost, and branches whose RM has refused phase two for good. */
   readonly #lost = new Set<bigint>()
   readonly #refusing = new Set<bigint>()
+  /** The branches whose commit the TM's caller could see. */
+  readonly #seen = new Set<bigint>()
   readonly #called = new Map<bigint, Set<Decision>>()
   /** When every fragment had served again after the last fault (ms); until then, Infinity. Rows stay locked while a fragment has no leader. */
   recoveredAt = Number.POSITIVE_INFINITY
@@ -154,6 +156,10 @@ export class Judges {
   /** The coordinator has acknowledged that the branch cannot be committed. */
   refused(branchId: bigint): void {
     this.#known.get(branchId)!.refused = true
+  }
+
+  isSeen(branchId: bigint): void {
+    this.#seen.add(branchId)
   }
 
   /** The database has lost the XA branch before its prepare. */
@@ -259,7 +265,16 @@ export class Judges {
     if (decision !== decisionOf(status) || status === GlobalStatus.Finished) {
       throw new Breach(`${xid}: the TM was told ${status}, and the log says ${decision}`)
     }
+    if (status === GlobalStatus.Committed) this.#readsItsWrites(xid)
     this.acknowledged(xid, this.history.transactions.get(xid)!.statuses[1]!.since)
+  }
+
+  #readsItsWrites(xid: string): void {
+    for (const id of this.history.transactions.get(xid)!.branches.keys()) {
+      if (!this.#seen.has(id) || this.#known.get(id)!.failed || this.#called.has(id)) continue
+      if (!this.isMissingXa(id) && !this.excuses.branch(xid, id))
+        throw new Breach(`${xid}: the TM hears of the commit, and its caller cannot see branch ${id} yet`)
+    }
   }
 
   /** A status request that was sent at `since` got this answer. */

@@ -14,6 +14,7 @@ const QUICK: readonly Mutation[] = [
   'told-outcome',
   'only-branches',
   'logged-veto',
+  'only-unseen',
   'xa-never-clean',
   'xa-certain-loss',
   'remote-action',

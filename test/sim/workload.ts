@@ -337,7 +337,10 @@ export class App {
     const rows = locked.map(nameOf)
     for (let tries = 0; tries < LOCK_TRIES; tries++) {
       const since = this.#machine.time.now
-      const applicationData = `${this.name}-${++this.#names}${data}`
+      const name = `${this.name}-${++this.#names}${data}`
+      // The data of an XA branch may look like that of a saga step.
+      const isStep = branchType !== BranchType.AT && data === '' && this.#names % 3 > 0
+      const applicationData = isStep ? JSON.stringify({ unseenCommit: true, name }) : name
       judges.history.asks(applicationData, rows)
       const answered = judges.waits.registers(xid, rows)
       const answer = await this.#ask({ type: 11, xid, branchType, resourceId, lockKey, applicationData })
@@ -345,6 +348,7 @@ export class App {
       if (answer?.resultCode === 1) {
         trace(`${this.name} has branch ${answer.branchId} of ${xid} with ${rows}`)
         judges.registered(xid, answer.branchId, rows, branchType === BranchType.XA)
+        if (branchType === BranchType.XA || (branchType === BranchType.TCC && !isStep)) judges.isSeen(answer.branchId)
         return answer.branchId
       }
       if (answer?.transactionExceptionCode !== LOCK_CONFLICT) return null

@@ -1,0 +1,17 @@
+// When the TM hears of its commit before phase two has ended. The commit of a saga step only marks a row of the fence,
+// and that of a message only stores it, so the TM's caller reads its writes without them.
+import { hasUnseenCommit } from '../../wire/branch-roles.ts'
+import { BranchType } from '../../wire/messages/codes.ts'
+import { type Branch, canCommitAsync, type Session } from '../model/global-session.ts'
+import { needsNoCommit } from '../model/modes.ts'
+import type { Context } from '../step/context.ts'
+import { keeps } from '../step/rules.ts'
+
+function isUnseen({ branchType, applicationData }: Branch): boolean {
+  return branchType === BranchType.TCC && hasUnseenCommit(applicationData)
+}
+
+export function areOnlyUnseenLeft(f: Context, { branches }: Session): boolean {
+  const isAwaited = (branch: Branch) => !isUnseen(branch) && !canCommitAsync(branch) && !needsNoCommit(branch)
+  return branches.some(isUnseen) && (branches.findLastIndex(isAwaited) < 0 || !keeps(f, 'only-unseen'))
+}

@@ -1,0 +1,66 @@
+// The TM hears of its commit when only commits are left that its caller cannot see.
+import test from 'ava'
+import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
+import { Harness } from '../harness.ts'
+
+const UNSEEN = '{"unseenCommit":true,"actionContext":{}}'
+const KINDS = {
+  step: [BranchType.TCC, UNSEEN],
+  withdrawn: [BranchType.TCC, ''],
+  action: [BranchType.TCC, '{"actionContext":{"input":{"unseenCommit":true,"a":1}}}'],
+  xa: [BranchType.XA, UNSEEN],
+  at: [BranchType.AT, '']
+} as const
+
+function order(kinds: string) {
+  const h = new Harness()
+  const xid = h.begin()
+  for (const kind of kinds.split(' ')) {
+    const [type, applicationData] = KINDS[kind as keyof typeof KINDS]
+    const { branchId } = h.register(xid, type, { resourceId: kind, applicationData })
+    if (kind === 'withdrawn') h.report(xid, branchId!, BranchStatus.PhaseOne_Failed)
+  }
+  return { h, xid }
+}
+
+/** The calls and the answer, in their order. */
+const CASES = {
+  'step step': 'answer step step',
+  'action step step': 'action answer step step',
+  'step action step action step': 'step action step action answer step',
+  'step xa xa': 'xa xa answer step',
+  'at step withdrawn': 'answer step at',
+  'step action': 'step action answer'
+}
+
+for (const [kinds, expected] of Object.entries(CASES))
+  test(`the commit of "${kinds}" goes "${expected}"`, (t) => {
+    const { h, xid } = order(kinds)
+    const events: string[] = []
+    const hear = (answer?: { globalStatus?: number }) =>
+      answer && events.push(answer.globalStatus === GlobalStatus.Committed ? 'answer' : 'other')
+    hear(h.commit(xid))
+    while (h.calls.length > 0) {
+      events.push(h.calls[0]!.resourceId)
+      h.answer(BranchStatus.PhaseTwo_Committed).forEach(hear)
+    }
+    t.is(events.join(' '), expected)
+    t.true(h.atRest && h.agrees)
+  })
+
+test('after the answer the status is still Committing, and a new leader makes the last calls', (t) => {
+  const { h, xid } = order('step step')
+  t.like(h.commit(xid), { globalStatus: GlobalStatus.Committed })
+  t.is(h.status(xid), GlobalStatus.Committing)
+  h.restart()
+  h.pass(1_000)
+  for (const _ of 'ab') t.deepEqual(h.answer(BranchStatus.PhaseTwo_Committed), [])
+  t.true(h.atRest && h.agrees)
+})
+
+test('a rollback waits for its steps', (t) => {
+  const { h, xid } = order('step step')
+  t.falsy(h.rollback(xid))
+  t.deepEqual(h.answer(BranchStatus.PhaseTwo_Rollbacked), [])
+  t.like(h.answer(BranchStatus.PhaseTwo_Rollbacked), [{ globalStatus: GlobalStatus.Rollbacked }])
+})
