@@ -10,6 +10,7 @@ import { measureLong } from './long.ts'
 import { measureOrder } from './order/order.ts'
 import { SIDES as ORDER_SIDES, SETUPS } from './order/setups.ts'
 import { SHAPES } from './order/shapes.ts'
+import { measureSizes } from './order/sizes.ts'
 import { useSeata } from './peer-side.ts'
 import { DATA } from './servers.ts'
 import { COMPARISONS, SIDES } from './sides.ts'
@@ -27,9 +28,12 @@ npm run bench -- hot-row [--sides LIST] [--only LIST] [--client java,node]
   --only   ${Object.keys(SALES)}
 npm run bench -- order [--setups LIST] [--sides LIST] [--only LIST] [--released] [--rounds N]
   an order in Node.js, with and without a global transaction. --released adds the last release to the sides
-  --setups ${Object.keys(SETUPS)}; mysql needs the path of MySQL's server in the variable MYSQLD
-  --sides  ${Object.keys(ORDER_SIDES)}; dbos needs a folder with @dbos-inc/dbos-sdk in the variable DBOS
+  --setups ${Object.keys(SETUPS)}; those on MySQL need the path of its server in the variable MYSQLD
+  --sides  ${Object.keys(ORDER_SIDES)}; dbos needs a folder with @dbos-inc/dbos-sdk in the variable DBOS,
+           and restate one with @restatedev/restate-server and @restatedev/restate-sdk in the variable RESTATE
   --only   ${Object.keys(SHAPES)}
+npm run bench -- sizes
+  a backlog of messages, the replay of a key, and an HTTP participant, each small and large; also on MySQL with MYSQLD
 npm run bench -- stock
   Java's client deducts random stock in MariaDB: without a coordinator, with Seata in raft mode, our cluster, and one process
 npm run bench -- long
@@ -54,6 +58,7 @@ const comparison = (name: keyof typeof COMPARISONS) => (options: string[]) => co
 /** In the order in which they run. Seata's raft group comes last, because it cannot be paused while it is needed. */
 const PARTS = {
   order: measureOrder,
+  sizes: measureSizes,
   snapshot: measureSnapshot,
   far: measureFar,
   sync: comparison('sync'),

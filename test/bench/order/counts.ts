@@ -13,7 +13,7 @@ const DELAY_MS = 40
 
 export interface Counts {
   /** It comes from times, so it is only close to a whole number. */
-  readonly flushes: number
+  readonly flushes: number | null
   readonly roundTrips: number
   readonly statements: number
 }

@@ -22,6 +22,7 @@ const items = Array.from({ length: ITEMS }, (_, id) => `(${id}, 0)`)
 
 export const SCHEMA = `CREATE TABLE stock (id INT PRIMARY KEY, free INT NOT NULL);
   CREATE TABLE orders (id BIGINT PRIMARY KEY, item INT NOT NULL);
+  CREATE TABLE steps (id BIGINT PRIMARY KEY, state INT NOT NULL);
   INSERT INTO stock VALUES ${items}`
 
 export async function startDatabase(product: Product, env: NodeJS.ProcessEnv): Promise<SqlServer> {

@@ -43,14 +43,17 @@ function rowsOf({ sides, result }: Measurement, head: string[], cellsOf: (one: C
 
 export function speedRows(measurement: Measurement): string[][] {
   const counts = ['flushes in series', 'round trips', 'statements']
-  const times = ['one caller, ms', 'as a ratio', 'orders per second, 32 callers']
+  const hasPlain = measurement.sides.some(({ name }) => name === 'plain')
+  const times = ['one caller, ms', ...(hasPlain ? ['as a ratio'] : []), 'orders per second, 32 callers']
   return rowsOf(measurement, [...counts, ...times], (one) => [
-    ...[one.counts.flushes, one.counts.roundTrips, one.counts.statements].map((count) => formatted(count, 0)),
+    ...[one.counts.flushes, one.counts.roundTrips, one.counts.statements].map((count) =>
+      count === null ? 'not measured' : formatted(count, 0)
+    ),
     formatted(
       medianOf(one.alone, ({ medianMs }) => medianMs),
       2
     ),
-    cell(slowdownOf(one, measurement.result.cases), 1),
+    ...(hasPlain ? [cell(slowdownOf(one, measurement.result.cases), 1)] : []),
     cell(spread(one.crowded.map(({ perSecond }) => perSecond)), 0)
   ])
 }

@@ -10,13 +10,13 @@ import { countOrder } from './counts.ts'
 import { preparedAt, startCounting } from './databases.ts'
 import { type Case, costRows, cpuMsOf, speedRows } from './figures.ts'
 import { runLoad } from './load.ts'
-import { type Running, SETUPS, SIDES, startSetup } from './setups.ts'
-import { SHAPES, type Shape } from './shapes.ts'
+import { ENGINES, type Running, SETUPS, type Setup, SIDES, startSetup } from './setups.ts'
+import { isSaga, SHAPES, type Shape } from './shapes.ts'
 import { CALLERS } from './shop.ts'
 import { type Disk, slowableDisk } from './slow-flush.ts'
 
 /** The periods of the warm-up. The longest order comes first, and warms most of the code of the others. */
-const PERIOD_SECONDS = { three: 2, one: 1, read: 0.5 }
+const PERIOD_SECONDS: Partial<Record<Shape, number>> = { three: 2, checkout: 2, read: 0.5, replay: 0.5 }
 /** One caller needs only this share of a round for a steady median. */
 const ALONE_SHARE = 1 / 3
 
@@ -37,10 +37,10 @@ function readOptions(args: string[]) {
   if (values.publish && (values.sides || values.only)) throw new Error('--publish takes all sides and shapes')
   const setups = namesOf(values.setups, SETUPS)
   const sides = values.sides === undefined ? null : namesOf(values.sides, SIDES)
-  if (setups.includes('mysql') && !process.env.MYSQLD)
-    throw new Error("the setup mysql needs the path of MySQL's server in the variable MYSQLD; or choose --setups")
-  if (sides?.includes('dbos') && !process.env.DBOS)
-    throw new Error('the side dbos needs the variable DBOS: a folder in which @dbos-inc/dbos-sdk is installed')
+  if (setups.some((name) => SETUPS[name].product === 'MySQL') && !process.env.MYSQLD)
+    throw new Error("a setup on MySQL needs the path of MySQL's server in the variable MYSQLD; or choose --setups")
+  const missing = ENGINES.find((name) => sides?.includes(name) && !process.env[name.toUpperCase()])
+  if (missing) throw new Error(`the side ${missing} needs the variable ${missing.toUpperCase()}: see --help`)
   return {
     setups,
     sides,
@@ -60,7 +60,7 @@ async function timeShape({ databases, sides }: Running, shape: Shape, o: Options
   for (const side of sides.filter(({ name }) => SIDES[name].shapes.some((one) => one === shape))) {
     const run = (callers: number, seconds: number) => runLoad(side, databases, shape, callers, seconds)
     const warm = await warmUp(`${side.name}, ${shape}`, o.maxWarmup, async () => {
-      const load = await run(CALLERS, PERIOD_SECONDS[shape])
+      const load = await run(CALLERS, PERIOD_SECONDS[shape] ?? 1)
       return { transactions: load.orders, cpuSeconds: (cpuMsOf(load) * load.orders) / 1000, compilerSeconds: 0 }
     })
     const timed: Omit<Case, 'counts'> = { shape, side: side.name, warmUp: warm, alone: [], crowded: [] }
@@ -74,15 +74,18 @@ async function timeShape({ databases, sides }: Running, shape: Shape, o: Options
   return turns.map(({ timed }) => timed)
 }
 
-async function measure(running: Running, disk: Disk, o: Options): Promise<Case[]> {
+async function measure({ hasSagas = false }: Setup, running: Running, disk: Disk, o: Options): Promise<Case[]> {
   const { databases, sides } = running
   const timed = []
-  for (const shape of o.shapes) timed.push(...(await timeShape(running, shape, o)))
+  for (const shape of o.shapes.filter((one) => isSaga(one) === hasSagas))
+    timed.push(...(await timeShape(running, shape, o)))
   await Promise.all(databases.map(startCounting))
   const cases: Case[] = []
   for (const one of timed) {
     const { shop } = sides.find(({ name }) => name === one.side)!
-    cases.push({ ...one, counts: await countOrder(shop, databases, disk, one.shape) })
+    const counts = await countOrder(shop, databases, disk, one.shape)
+    // Restate's server is linked statically, so its flushes cannot be slowed.
+    cases.push({ ...one, counts: one.side === 'restate' ? { ...counts, flushes: null } : counts })
   }
   for (const { shop } of sides) await shop.check()
   for (const server of databases)
@@ -105,7 +108,7 @@ export async function measureOrder(args: string[]): Promise<void> {
     const names = [...(o.sides ?? SETUPS[setup].sides), ...(o.released ? (['released'] as const) : [])]
     console.log(`\n${setup}: commit ${machine.commit}, load average ${machine.loadAverage.toFixed(1)}`)
     const running = await startSetup({ ...SETUPS[setup], sides: names }, disk.env)
-    const cases = await measure(running, disk, o)
+    const cases = await measure(SETUPS[setup], running, disk, o)
     await running.stop()
     const sides = names.map((name) => ({ name, what: SIDES[name].what }))
     const measured = { part: `order-${setup}`, date: new Date().toISOString(), machine, sides, result: { cases } }

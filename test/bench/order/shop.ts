@@ -1,4 +1,4 @@
-// One side of the order benchmark: three services with a database each, and the books of what they have answered.
+// One side of the order benchmark: its services with a database each, and the books of what they have answered.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { runSql, type SqlServer } from '../../support/sql-server.ts'
 import { started, stop } from '../servers.ts'
 import { ITEMS, SCHEMA } from './databases.ts'
 import type { Settings } from './service.ts'
-import { SHAPES, type Shape } from './shapes.ts'
+import { isSaga, SAGAS, type Shape, WRITES } from './shapes.ts'
 
 export const CALLERS = 32
 /** Each caller has items of its own, so nobody waits for a row. */
@@ -37,32 +37,39 @@ async function startService(settings: Settings): Promise<{ child: ChildProcess; 
 export async function startShop(
   name: string,
   servers: readonly SqlServer[],
-  common: Pick<Settings, 'mode' | 'checkout' | 'coordinator'>
+  common: Pick<Settings, 'mode' | 'hasSagas' | 'checkout' | 'coordinator'>,
+  frontOf = async (origin: string) => origin
 ): Promise<Shop> {
   const urls = await Promise.all(servers.map((server) => server.createDatabase()))
   const analyze = servers[0]!.dialect === 'postgres' ? 'ANALYZE stock' : 'ANALYZE TABLE stock'
   await Promise.all(urls.map((url) => runSql(url, `${SCHEMA}; ${analyze}`)))
   const called = await Promise.all(
-    [1, 2].map((i) => startService({ ...common, name: `${name}-${i}`, databases: [urls[i]!], callees: [] }))
+    urls.slice(1).map((url, i) => startService({ ...common, name: `${name}-${i + 1}`, databases: [url], callees: [] }))
   )
   const first = await startService({ ...common, name, databases: urls, callees: called.map(({ origin }) => origin) })
   const services = [first, ...called].map(({ child }) => child)
-  const http = new Pool(first.origin, { connections: CALLERS })
+  const http = new Pool(await frontOf(first.origin), { connections: CALLERS })
   const answered = urls.map(() => ({ orders: 0, ids: 0 }))
-  let lastId = 0
+  /** Each caller repeats its own checkout. */
+  const repeated = new Map<number, number>()
+  let [lastId, steps] = [0, 0]
   return {
     services,
     async order(shape, caller = 0) {
-      const [id, start] = [++lastId, performance.now()]
+      const isRepeat = shape === 'replay' && repeated.has(caller)
+      const [id, start] = [shape === 'replay' ? repeated.getOrInsert(caller, ++lastId) : ++lastId, performance.now()]
+      const key = isSaga(shape) && SAGAS[shape].hasKey && { 'idempotency-key': `key-${id}` }
       const { statusCode, body } = await http.request({
         method: 'POST',
-        path: `/${shape}`,
-        headers: { 'content-type': 'application/json' },
+        path: `/shop/${shape}`,
+        headers: { 'content-type': 'application/json', ...key },
         body: JSON.stringify({ id, item: caller * ITEMS_EACH + (id % ITEMS_EACH) })
       })
       const text = await body.text()
-      if (statusCode !== 200) throw new Error(`${name} answered ${text}`)
-      for (const books of answered.slice(0, SHAPES[shape].writers)) {
+      const isRefused = shape === 'failing' && text.includes('refused')
+      if (statusCode !== 200 && !isRefused) throw new Error(`${name} answered ${text}`)
+      if (isSaga(shape) && !isRepeat) steps += SAGAS[shape].rows
+      for (const books of answered.slice(0, isSaga(shape) ? 0 : WRITES[shape].writers)) {
         books.orders++
         books.ids += id
       }
@@ -77,6 +84,8 @@ export async function startShop(
       return sum
     },
     async check() {
+      const [{ found }] = await runSql(urls[0]!, 'SELECT COUNT(*) AS found FROM steps')
+      if (Number(found) !== steps) throw new Error(`${name} has answered ${steps} steps, but has ${found} rows`)
       const totals = `SELECT COUNT(*) AS orders, COALESCE(SUM(id), 0) AS ids, (SELECT -SUM(free) FROM stock) AS taken
         FROM orders`
       for (const [i, { orders, ids }] of answered.entries()) {
