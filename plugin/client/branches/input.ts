@@ -64,12 +64,14 @@ export interface Progress {
   readonly fenced?: boolean | undefined
   /** Phase one has succeeded, or the transaction commits only if it does. So a commit must find the row as Tried. */
   readonly required?: boolean | undefined
-  /** Phase one has external effects, and reports only its end. Until then, a missing row may have been lost. */
+  /** Phase one has external effects, and does not wait for a report before them. So a missing row may be a lost one. */
   readonly mayHaveRun?: true | undefined
   /** The caller of phase one got an error. */
   readonly failed?: boolean | undefined
   /** Whether a rollback may take the branch out of the reverse order. */
   readonly role?: BranchRole | undefined
+  /** See `hasUnseenCommit` in branch-roles.ts. */
+  readonly unseenCommit?: true | undefined
 }
 
 /**
@@ -77,7 +79,8 @@ export interface Progress {
  * @param encoded a result of `encodeInput`
  */
 export function withProgress(encoded: string, progress: Progress): string | undefined {
-  const text = JSON.stringify({ ...JSON.parse(encoded), ...progress })
+  // The coordinator reads `unseenCommit` only as the first field.
+  const text = JSON.stringify({ unseenCommit: undefined, ...JSON.parse(encoded), ...progress })
   return Buffer.byteLength(text) <= MAX_DATA_BYTES ? text : undefined
 }
 

@@ -40,14 +40,19 @@ export class RequestKeys {
       sql: `UPDATE ${table} SET expires = ${now} + ? WHERE id = ? AND xid = ?`,
       values: [retention, id, xid]
     })
+    const insert = ({ id, fingerprint }: Claim, xid: string): Statement => ({
+      sql: `INSERT INTO ${table} (id, xid, fingerprint) VALUES (?, ?, ?)`,
+      values: [id, xid, fingerprint]
+    })
     this.claim = declare({
       check: () => checkTable(database, 'idempotency'),
-      prepare: ({ id, fingerprint }: Claim, { xid }, session) =>
-        session!
-          .query(`INSERT INTO ${table} (id, xid, fingerprint) VALUES (?, ?, ?)`, [id, xid, fingerprint])
-          .catch((error) => {
-            throw isDuplicateKey(error) ? keyInUse() : error
-          }),
+      prepare: (claim: Claim, { xid }, session) => {
+        const { sql, values } = insert(claim, xid)
+        return session!.query(sql, values).catch((error) => {
+          throw isDuplicateKey(error) ? keyInUse() : error
+        })
+      },
+      prepareAsInsert: insert,
       commit: (claim: Claim, { xid }, session) => {
         const { sql, values } = keep(claim, xid)
         return session!.change(sql, values)
@@ -61,7 +66,7 @@ export class RequestKeys {
 
   async find(id: string): Promise<KeyRow | undefined> {
     const sql = `SELECT xid, fingerprint, response, expires FROM ${this.#sql.table} WHERE id = ?`
-    const [row] = await this.#database.query(sql, [id])
+    const [row] = await this.#database.shared.query(sql, [id])
     return (
       row && {
         xid: String(row[0]),
@@ -79,7 +84,7 @@ export class RequestKeys {
   /** To be called before the commit. Rejects if the transaction no longer has the key. */
   async save(id: string, xid: string, response: string): Promise<void> {
     const sql = `UPDATE ${this.#sql.table} SET response = ? WHERE id = ? AND xid = ?`
-    if ((await this.#database.change(sql, [asciiJson(response), id, xid])) === 0)
+    if ((await this.#database.shared.change(sql, [asciiJson(response), id, xid])) === 0)
       throw new Error('its Idempotency-Key has been freed')
   }
 }

@@ -1,4 +1,5 @@
 // One TCC action: registers its branches, runs their phase one, and serves their phase two.
+import { RecentMap } from '../../../tc-core/base/collections.ts'
 import { type Logger, RateLimited } from '../../../tc-core/base/logger.ts'
 import type { BranchRole } from '../../../tc-core/wire/branch-roles.ts'
 import { BranchStatus, BranchType } from '../../../tc-core/wire/messages/codes.ts'
@@ -14,15 +15,21 @@ import type { BranchContext, PrepareContext, RollbackContext } from './definitio
 import type { Fence, HadRow } from './fence/fence.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 import { keepInput } from './input-copy.ts'
+import type { UnseenCommits } from './unseen-commits.ts'
 
 /** With a fence, each handler also gets `session`, for statements on our own tables. */
 export interface Handlers {
   prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
   commit(input: unknown, context: BranchContext<unknown>, session?: Queries, applicationData?: string): unknown
   rollback(input: unknown, context: RollbackContext<unknown>, session?: Queries): unknown
+  /** The work of `prepare` as one statement, which can commit together with the fence's row. */
+  prepareAsInsert?(input: unknown, xid: string): Statement
   /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
   repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
-  /** Then only the JSON of the input counts, and the caller may change its object in any way. */
+  /**
+   * A message, whose prepare does nothing. So only the JSON of the input counts, and the caller may change its object
+   * in any way.
+   */
   readonly hasEmptyPrepare?: boolean
   /** A saga step, whose commit does nothing. */
   readonly isStep?: boolean
@@ -46,6 +53,7 @@ export interface TccParts {
   readonly nested: Nested | undefined
   readonly transactions: Transactions
   readonly resources: Resources
+  readonly unseenCommits: UnseenCommits
   readonly log: Logger
 }
 
@@ -59,8 +67,13 @@ interface Attempt {
   progress: Progress
   hasNested: boolean
   hasRun: boolean
+  /** The report that travels in the background. A later one waits for it, and so cannot be overwritten by it. */
+  report?: Promise<unknown>
   readonly ended: PromiseWithResolvers<void>
 }
+
+/** Bounds `#reported`, because phase two may never come to this process. */
+const REMEMBERED_BRANCHES = 1_000
 
 const NESTED_CHOICES =
   "set, because its phase one writes through a wrapped pool, or calls a service or an action: 'join' if that work undoes itself, or 'outside' if the action undoes it"
@@ -72,6 +85,9 @@ export class TccAction implements Resource {
   /** Limits the warnings about waiting branches, because the coordinator repeats each call every second. */
   readonly #waitLog = new RateLimited()
   readonly #attempts = new Running<string, Attempt>()
+  /** What this process has last reported of its branches. Their phase two may overtake a report. */
+  readonly #reported = new RecentMap<string, Progress>(REMEMBERED_BRANCHES)
+  readonly #backgroundReports = new Running<Attempt>()
   #checked: Promise<unknown> | undefined
 
   constructor(name: string, parts: TccParts) {
@@ -89,19 +105,25 @@ export class TccAction implements Resource {
     await this.#checked
   }
 
+  /** Resolves when no report waits for its answer. */
+  reported(): Promise<void> {
+    return this.#backgroundReports.ended()
+  }
+
+  /**
+   * A launcher goes on while the fence still notes the success of a handler with external effects. Its commit waits for
+   * that, because phase two would otherwise find no success.
+   */
   async call(transaction: ManagedTransaction, input: unknown): Promise<unknown> {
-    const { fence, handlers, isExternal, transactions } = this.#parts
+    const { fence, handlers, isExternal, transactions, unseenCommits } = this.#parts
     const traceparent = handlers.keepsTrace ? traceparentOf(activeSpan()) : ''
     const encoded = encodeInput(this.id, input, transaction.xid, traceparent)
     const inputAtCall = handlers.hasEmptyPrepare ? () => undefined : keepInput(this.id, input, transaction.xid, encoded)
     // Without the table, the branch could not even be rolled back.
     await this.ready()
     transactions.extending(transaction.xid)
-    // A launcher knows now that it will not commit after a failure of such a branch. Another caller may tolerate one.
-    const progress = (handlers.isPrecondition || isExternal) && transaction.isLauncher ? { required: true } : {}
-    const mayHaveRun = (isExternal && !transaction.isLauncher) || undefined
-    const known = { role: this.#roleIn(transaction, true), ...(fence && { fenced: false, mayHaveRun, ...progress }) }
-    const branch = await this.#register(transaction, withProgress(encoded, known) ?? encoded)
+    const progress = this.#firstProgress(transaction)
+    const branch = await this.#register(transaction, withProgress(encoded, progress) ?? encoded)
     const attempt: Attempt = {
       transaction,
       branch,
@@ -110,11 +132,38 @@ export class TccAction implements Resource {
       hasRun: false,
       ended: Promise.withResolvers()
     }
+    const early = Promise.withResolvers<unknown>()
+    const mayGoOn = () => transaction.isLauncher && !transaction.isEnded && transaction.timeLeft > 0
+    const phaseOne = this.#phaseOne(attempt, inputAtCall, (result) => mayGoOn() && early.resolve(result))
+    const result = await Promise.race([phaseOne, early.promise])
+    if (!transaction.isLauncher || transaction.isEnded) return phaseOne
+    if (progress.unseenCommit) unseenCommits.expect(transaction, branch, fence, phaseOne)
+    else if (isExternal)
+      transaction.checkBeforeCommit(attempt, async () => void (await transaction.withinTimeout(phaseOne)))
+    if (!handlers.isPrecondition) transaction.noteBranch()
+    return result
+  }
+
+  /** What the registration of a branch says. */
+  #firstProgress(transaction: ManagedTransaction): Progress {
+    const { fence, handlers, isExternal } = this.#parts
+    const { isLauncher } = transaction
+    // The commit of a participant's step may have to undo a phase one that has failed, which the caller could see.
+    const unseenCommit = handlers.hasEmptyPrepare || (handlers.isStep && isLauncher) || undefined
+    // A launcher knows now that it will not commit after a failure of such a branch. Another caller may tolerate one.
+    const required = ((handlers.isPrecondition || isExternal) && isLauncher) || undefined
+    const role = this.#roleIn(transaction, true)
+    return { unseenCommit, role, ...(fence && { fenced: false, mayHaveRun: isExternal || undefined, required }) }
+  }
+
+  async #phaseOne(attempt: Attempt, inputAtCall: () => unknown, onResult: (result: unknown) => void): Promise<unknown> {
+    const { fence, handlers, isExternal } = this.#parts
+    const { transaction, branch } = attempt
     this.#attempts.set(keyOf(branch), attempt)
     try {
       // The rollback may have run already, and without a fence nothing would undo the prepare.
       if (transaction.signal.aborted) transaction.assertOpen()
-      const result = await this.#prepare(attempt, inputAtCall)
+      const result = await this.#prepare(attempt, inputAtCall, onResult)
       // A precondition alone is no work: the route gives it up itself.
       if (!handlers.isPrecondition) transaction.noteBranch(() => this.#report(attempt, { failed: true }))
       if (handlers.isStep) fence?.noteStep(branch)
@@ -164,20 +213,25 @@ export class TccAction implements Resource {
    * ran. With external effects, phase two must also tell a lost success from a crash. One report does for both: a
    * launcher sends it before the handler, because its branch is `required` anyway, and a participant afterwards.
    */
-  async #prepare(attempt: Attempt, inputAtCall: () => unknown): Promise<unknown> {
-    const { fence, isExternal } = this.#parts
+  async #prepare(attempt: Attempt, inputAtCall: () => unknown, onResult: (result: unknown) => void): Promise<unknown> {
+    const { fence, handlers, isExternal } = this.#parts
     const run = (client?: unknown, session?: Queries) => this.#runPrepare(attempt, inputAtCall(), client, session)
     const { branch, transaction } = attempt
     if (!fence) return run()
     const onRow = async () => {
       attempt.progress = { ...attempt.progress, fenced: true }
-      if (transaction.isLauncher) await this.#report(attempt, {})
+      if (transaction.isLauncher) await this.#reportInBackground(attempt, {})
       if (transaction.signal.aborted) transaction.assertOpen()
     }
-    const result = await (isExternal ? fence.prepareExternal(branch, run, onRow) : fence.prepare(branch, run))
-    const role = this.#roleIn(transaction, attempt.hasNested)
-    if (!attempt.progress.required)
-      await this.#report(attempt, { role, fenced: true, required: isExternal || undefined })
+    const insert = handlers.prepareAsInsert?.(inputAtCall(), branch.xid)
+    let result: unknown
+    if (isExternal) result = await fence.prepareExternal(branch, run, { onRow, onResult })
+    else if (!insert || !(await fence.prepareWith(branch, insert))) result = await fence.prepare(branch, run)
+    if (attempt.progress.required) return result
+    const progress = { role: this.#roleIn(transaction, attempt.hasNested), fenced: true }
+    // Only this report keeps a commit from undoing an external step whose success the database has lost.
+    if (isExternal) await this.#report(attempt, { ...progress, required: true })
+    else await this.#reportInBackground(attempt, progress)
     return result
   }
 
@@ -236,22 +290,37 @@ export class TccAction implements Resource {
     const { transaction, branch } = attempt
     const isWithdrawn = await this.#withdraw(branch)
     if (!isWithdrawn || attempt.hasNested) transaction.markFailed(error)
-    if (isWithdrawn || transaction.isLauncher) return
+    if (isWithdrawn) return
+    // A handler that has not run needs no rollback.
+    if (transaction.isLauncher) return attempt.progress.mayHaveRun && this.#reportInBackground(attempt, {})
     if (!(await this.#report(attempt, { failed: true }))) transaction.forbidCommit(error)
   }
 
+  /**
+   * Our coordinator stores such a report with the transaction's next request. Seata's server might let it overwrite a
+   * later change of the branch, so there the caller waits.
+   */
+  async #reportInBackground(attempt: Attempt, progress: Progress): Promise<void> {
+    if (!this.#parts.resources.finishXaFirst) return void (await this.#report(attempt, progress))
+    this.#backgroundReports.set(attempt, attempt)
+    attempt.report = this.#report(attempt, progress, true).then(() => this.#backgroundReports.delete(attempt))
+  }
+
   /** Reports the progress of phase one. Resolves with whether the coordinator has confirmed it. */
-  async #report(attempt: Attempt, progress: Progress): Promise<boolean> {
+  async #report(attempt: Attempt, progress: Progress, isInBackground = false): Promise<boolean> {
     const { fence, resources, log } = this.#parts
     const { branch } = attempt
-    attempt.progress = { ...attempt.progress, ...progress }
-    const applicationData = withProgress(branch.applicationData, { ...attempt.progress, mayHaveRun: undefined })
+    attempt.progress = { ...attempt.progress, ...progress, mayHaveRun: undefined }
+    if (progress.failed) fence?.forgetStep(branch)
+    this.#reported.set(keyOf(branch), attempt.progress)
+    const applicationData = withProgress(branch.applicationData, attempt.progress)
     if (!applicationData) return false
+    if (attempt.report) await attempt.report
     // Without a fence, only this report keeps phase two from committing the branch.
     const isVital = progress.failed && !fence
     try {
       const status = progress.failed ? BranchStatus.Registered : BranchStatus.PhaseOne_Done
-      await resources.report({ ...branch, applicationData }, status, isVital)
+      await resources.report({ ...branch, applicationData, isInBackground }, status, isVital)
       return true
     } catch (err) {
       const level = isVital && hasCode(err, 'SEATA_UNAVAILABLE') ? 'warn' : 'debug'
@@ -282,7 +351,7 @@ export class TccAction implements Resource {
     try {
       await this.ready()
       const result = await (decision === 'commit' ? this.#commit(branch) : this.#rollback(branch))
-      if (result === 'done') await this.#parts.handlers.cleanUp?.(keyOf(branch))
+      if (result === 'done') await this.#cleanUp(branch)
       else
         explain?.(
           result === 'again'
@@ -304,6 +373,23 @@ export class TccAction implements Resource {
     }
   }
 
+  async #cleanUp(branch: Branch): Promise<void> {
+    const { fence, handlers, unseenCommits } = this.#parts
+    await handlers.cleanUp?.(keyOf(branch))
+    this.#reported.delete(keyOf(branch))
+    fence?.forgetStep(branch)
+    unseenCommits.finished(branch)
+  }
+
+  #progressOf(branch: Branch): Progress {
+    return this.#reported.get(keyOf(branch)) ?? progressOf(branch.applicationData)
+  }
+
+  #hadRow(branch: Branch): HadRow | undefined {
+    const { fenced, mayHaveRun } = this.#progressOf(branch)
+    return mayHaveRun ? 'mayHaveRun' : fenced
+  }
+
   /**
    * A launcher that tolerates a failed call commits whatever the callee has left. A branch whose phase one did not
    * succeed is rolled back then.
@@ -311,7 +397,7 @@ export class TccAction implements Resource {
   async #commit(branch: Branch): Promise<PhaseTwoResult> {
     const { fence, handlers, isExternal, log } = this.#parts
     if (this.#attempts.get(keyOf(branch))) return 'again'
-    const { failed, required } = progressOf(branch.applicationData)
+    const { failed, required } = this.#progressOf(branch)
     if (failed) return this.#rollback(branch)
     const commit = this.#handler('commit', branch)
     if (!fence) return commit().then(() => 'done')
@@ -331,7 +417,7 @@ export class TccAction implements Resource {
       log.warn(about, 'a branch of a committed transaction is rolled back, because its phase one has not ended')
       return undo(...args)
     }
-    return fence.cancel(branch, warnAndUndo, required || hadRow(branch))
+    return fence.cancel(branch, warnAndUndo, required || this.#hadRow(branch))
   }
 
   async #rollback(branch: Branch): Promise<PhaseTwoResult> {
@@ -342,7 +428,7 @@ export class TccAction implements Resource {
       if (await fence.finishExternal(branch, 'rollback', rollback)) return 'done'
     }
     if (!fence) return rollback().then(() => 'done')
-    const result = await fence.rollback(branch, rollback, hadRow(branch))
+    const result = await fence.rollback(branch, rollback, this.#hadRow(branch))
     // The fence skips the handler if its row was deleted, so run it here. A precondition's rollback may be repeated.
     if (result === 'done' && this.#parts.handlers.isPrecondition) await rollback(undefined, fence.database, false)
     return result
@@ -365,11 +451,6 @@ export class TccAction implements Resource {
 
 function keyOf({ xid, branchId }: Branch): string {
   return `${xid}:${branchId}`
-}
-
-function hadRow({ applicationData }: Branch): HadRow | undefined {
-  const { fenced, mayHaveRun } = progressOf(applicationData)
-  return mayHaveRun ? 'mayHaveRun' : fenced
 }
 
 function contextOf(branch: Branch, client: unknown): BranchContext<unknown> {

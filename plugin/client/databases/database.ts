@@ -2,25 +2,12 @@
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { Slots } from '../common/slots.ts'
+import type { Queries, Statement, Values } from './queries.ts'
+import { SharedStatements } from './shared-statements.ts'
 import type { Dialect } from './sql/tokens.ts'
 
 export type { DatabasePool } from '../common/options.ts'
-export type { Dialect }
-
-export type Values = readonly (string | number)[]
-
-export interface Statement {
-  readonly sql: string
-  readonly values: Values
-}
-
-/** Parameters are written as `?`. */
-export interface Queries {
-  /** Resolves with the rows as arrays. */
-  query(sql: string, values?: Values): Promise<unknown[][]>
-  /** Resolves with the number of changed rows. */
-  change(sql: string, values?: Values): Promise<number>
-}
+export type { Dialect, Queries, Statement, Values }
 
 /** A connection in use. */
 export interface Session extends Queries {
@@ -31,7 +18,8 @@ export interface Session extends Queries {
 }
 
 export interface Connection extends Session {
-  transaction<T>(work: () => Promise<T>): Promise<T>
+  /** @param first is sent before `work`, and on PostgreSQL in the same round trip as the BEGIN */
+  transaction<T>(work: () => Promise<T>, first?: Statement): Promise<T>
   /** Closes the socket, without waiting for the server. */
   destroy(): void
   release(): void
@@ -85,6 +73,10 @@ export class Database implements Queries {
   readonly name: () => string
   readonly #connections: Connections
   readonly #slots: Slots | undefined
+  /** Like `query` and `change`, for statements of many requests: see shared-statements.ts. */
+  readonly shared = new SharedStatements(this)
+  /** The driver's object of the connection that was used last. See `lazyClient`. */
+  sample: unknown
   isClosed = false
 
   constructor(connections: Connections, name: () => string, slots?: Slots) {
@@ -102,6 +94,7 @@ export class Database implements Queries {
   withConnection<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
     const run = async () => {
       const connection = await this.#connections.take()
+      this.sample = connection.client
       try {
         return await work(connection)
       } finally {
@@ -120,8 +113,8 @@ export class Database implements Queries {
   }
 
   /** Resolves only if all that `work` did is committed. If it rejects, the commit may have happened nevertheless. */
-  transaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
-    return this.withConnection((connection) => connection.transaction(() => work(connection)))
+  transaction<T>(work: (session: Session) => Promise<T>, first?: Statement): Promise<T> {
+    return this.withConnection((connection) => connection.transaction(() => work(connection), first))
   }
 
   query(sql: string, values?: Values): Promise<unknown[][]> {

@@ -152,7 +152,7 @@ function connectionOf(client: PromiseConnection): Connection {
     client,
     query: (sql, values) => send(sql, values).then((rows) => (Array.isArray(rows) ? rows : [])),
     change: async (sql, values) => ((await send(sql, values)) as { affectedRows: number }).affectedRows,
-    transaction: (work) => transaction(client, work),
+    transaction: (work, first) => transaction(client, first ? () => send(first.sql, first.values).then(work) : work),
     destroy: () => destroy(client.connection),
     closeAtRelease: () => void (mustClose = true),
     release: () => (mustClose ? client.destroy() : client.release())

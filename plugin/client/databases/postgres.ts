@@ -1,7 +1,14 @@
 // Local transactions on a pool of `pg`. The driver is never imported: these types describe the part of it that is used.
 import type { EventEmitter } from 'node:events'
 import { invalidOption, SeataError } from '../common/errors.ts'
-import { answeredWithin, type Connection, type Connections, LOGIN_TIMEOUT_MS, type Values } from './database.ts'
+import {
+  answeredWithin,
+  type Connection,
+  type Connections,
+  LOGIN_TIMEOUT_MS,
+  type Statement,
+  type Values
+} from './database.ts'
 import { ownUse } from './plain-pool.ts'
 
 /** The protocol layer of a client. The native client has none. */
@@ -12,6 +19,7 @@ export interface PgWire extends EventEmitter {
 interface PgClient extends EventEmitter {
   readonly connection?: PgWire
   query(query: string | object): Promise<{ rows: unknown[][]; rowCount: number | null }>
+  escapeLiteral(text: string): string
   release(destroy?: boolean): void
 }
 
@@ -130,13 +138,18 @@ function connectionOf(client: PgClient): Connection {
         throw error
       })
   }
+  /** A text with several statements cannot have parameters. */
+  function withLiterals({ sql, values }: Statement): string {
+    let number = 0
+    return sql.replaceAll('?', () => client.escapeLiteral(String(values[number++])))
+  }
   return {
     client,
     query: async (sql, values) => [await send(sql, values)].flat().at(-1)!.rows,
     change: async (sql, values) => (await send(sql, values)).rowCount ?? 0,
-    async transaction(work) {
+    async transaction(work, first) {
       try {
-        await client.query('BEGIN')
+        await client.query(first ? `BEGIN; ${withLiterals(first)}` : 'BEGIN')
         const result = await work()
         // COMMIT alone reports no error if the transaction has failed or ended. SAVEPOINT does.
         await client.query('SAVEPOINT seata_fence; COMMIT').catch(explainLostTransaction)

@@ -34,7 +34,14 @@ import { RecentMap } from '../../../../tc-core/base/collections.ts'
 import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
-import { type Database, type Queries, type Session, type Statement, WAIT_TIMEOUT_MS } from '../../databases/database.ts'
+import {
+  type Database,
+  type Queries,
+  type Session,
+  type Statement,
+  type Values,
+  WAIT_TIMEOUT_MS
+} from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
 import { explainConflict, limitLockWaits, RESTORE_LOCK_WAITS } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
@@ -54,6 +61,12 @@ export type FencedBranch = Pick<Branch, 'xid' | 'branchId' | 'resourceId'>
 type PhaseTwoHandler = (client: unknown, queries: Queries, isSqlKept: boolean) => unknown
 /** Whether phase one is known to have written its row. See `Progress` in input.ts. */
 export type HadRow = boolean | 'mayHaveRun'
+export interface ExternalEvents<T> {
+  /** Awaited between the commit of the row and the handler. */
+  onRow?(): Promise<unknown>
+  /** See `Lease.run`. */
+  onResult?(result: T): void
+}
 /** Stands in for the status of a row that has a lease, because a handler with external effects may be running. */
 const LEASED = -1
 /**
@@ -69,8 +82,8 @@ export class Fence {
   readonly #holders: RowHolders
   readonly #phaseOneSlots: Slots
   readonly #phaseTwoSlots: Slots
-  /** The statuses of the branches of `noteStep`, by XID and branch id. */
-  readonly #steps = new RecentMap<string, Map<string, number>>(REMEMBERED_TRANSACTIONS)
+  /** The branches of `noteStep` by XID and branch id, with the result of `#mark` once that has begun. */
+  readonly #steps = new RecentMap<string, Map<bigint, Promise<boolean> | undefined>>(REMEMBERED_TRANSACTIONS)
   #sql: Statements
 
   /**
@@ -109,26 +122,65 @@ export class Fence {
   }
 
   /** Runs the handler, unless the rollback came first. If the handler fails, neither its work nor the row remains. */
-  prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
-    return this.#phaseOne(branch, async (session) => {
-      await this.#insert(session, this.#sql.insert, branch, Tried)
+  async prepare<T>(branch: FencedBranch, handler: Handler<T>): Promise<T> {
+    let hasRow = false
+    const work = (session: Session) => {
+      hasRow = true
       return inPhaseOne.run(true, () => this.#run(session, handler))
-    })
+    }
+    try {
+      return await this.#phaseOne(branch, work, { sql: this.#sql.insert, values: rowOf(branch, Tried) })
+    } catch (error) {
+      throw hasRow ? error : explainDuplicate(branch, error)
+    }
   }
 
   /**
    * For a handler that the database cannot undo. The row is committed first, so the rollback runs even if the handler
    * fails or the process dies.
    */
-  async prepareExternal<T>(branch: FencedBranch, handler: Handler<T>, onRow?: () => Promise<unknown>): Promise<T> {
-    const sample = await this.database.briefly(async (session) => {
-      await this.#insert(session, this.#sql.insertLeased, branch, Started)
-      return session.client
-    })
-    return this.#lease(branch, Started, Tried, sample).run(async (client, queries) => {
-      await onRow?.()
+  async prepareExternal<T>(branch: FencedBranch, handler: Handler<T>, events: ExternalEvents<T> = {}): Promise<T> {
+    await this.database.shared
+      .change(this.#sql.insertLeased, rowOf(branch, Started))
+      .catch((error) => Promise.reject(explainDuplicate(branch, error)))
+    return this.#lease(branch, Started, Tried).run(async (client, queries) => {
+      await events.onRow?.()
       return inPhaseOne.run(true, handler, client, queries)
-    })
+    }, events.onResult)
+  }
+
+  /**
+   * Like `prepare`, for a handler whose work is one INSERT. On PostgreSQL, that and the row are one statement. Resolves
+   * with false if nothing was written: the caller must then use `prepare`, which also tells which row is in the way.
+   */
+  async prepareWith(branch: FencedBranch, work: Statement): Promise<boolean> {
+    if (this.database.dialect !== 'postgres') return false
+    try {
+      await this.database.shared.change(this.#sql.insert, rowOf(branch, Tried), work)
+      return true
+    } catch (error) {
+      if (isDuplicateKey(error)) return false
+      throw error
+    }
+  }
+
+  /**
+   * Rejects if the database has lost the prepare of one of these branches of a transaction. A database that is down
+   * proves no loss.
+   */
+  async assertPrepared(branches: readonly FencedBranch[]): Promise<void> {
+    const { xid } = branches[0]!
+    const rows = await this.database.shared.query(this.#sql.prepared, [xid]).catch(() => undefined)
+    const found = new Set(rows?.map(([id]) => String(id)))
+    for (const branch of branches) {
+      if (!rows || found.has(String(branch.branchId))) continue
+      // A proxy may have sent the query to a replica that lags. A locking read goes to the primary.
+      const status = await this.database.briefly((session) => this.#statusOf(session, branch)).catch(() => Tried)
+      if (status === Tried || status === Committed) continue
+      if (status === RolledBack) throw rolledBack(branch)
+      const text = `${branch.resourceId} has succeeded, but the database has lost that in tcc_fence_log`
+      throw new SeataError('SEATA_LOCAL_TRANSACTION_LOST', text, { xid })
+    }
   }
 
   /**
@@ -141,23 +193,28 @@ export class Fence {
     handler: PhaseTwoHandler
   ): Promise<boolean> {
     const [sources, to] = decision === 'commit' ? [[Tried], Committed] : [[Started, Tried], RolledBack]
-    const leased = await this.database
-      .briefly(async (session) => {
-        for (const from of sources)
-          if (await session.change(this.#sql.lease, [...keyOf(branch), from])) return { from, sample: session.client }
-      })
-      .catch(explainMissingTable)
-    if (leased) await this.#lease(branch, leased.from, to, leased.sample).run(startingFrom(leased.from, handler))
-    return leased !== undefined
+    for (const from of sources) {
+      const values = [...keyOf(branch), from]
+      if (!(await this.database.shared.change(this.#sql.lease, values).catch(explainMissingTable))) continue
+      await this.#lease(branch, from, to).run(startingFrom(from, handler))
+      return true
+    }
+    return false
   }
 
   /**
-   * Notes the successful prepare of a branch whose commit does nothing. On PostgreSQL, its row can then be marked as
-   * committed together with that of another branch of the transaction.
+   * Notes the successful prepare of a branch whose commit does nothing. On PostgreSQL, its row is then marked as
+   * committed together with that of the transaction's first branch, and so with the same flush.
    */
   noteStep({ xid, branchId }: FencedBranch): void {
     if (this.database.dialect !== 'postgres') return
-    this.#steps.set(xid, (this.#steps.get(xid) ?? new Map()).set(String(branchId), Tried))
+    this.#steps.set(xid, (this.#steps.get(xid) ?? new Map()).set(branchId, undefined))
+  }
+
+  /** For a noted step that must be undone even if its transaction commits, or that has ended otherwise. */
+  forgetStep({ xid, branchId }: FencedBranch): void {
+    const steps = this.#steps.get(xid)
+    if (steps?.delete(branchId) && steps.size === 0) this.#steps.delete(xid)
   }
 
   /**
@@ -165,30 +222,25 @@ export class Fence {
    * @param work a repeatable statement, which runs whatever the status is
    */
   async markCommitted(branch: FencedBranch, work?: Statement): Promise<boolean> {
-    const { database } = this
-    if (database.dialect === 'postgres') return this.#markWithSteps(branch, work)
-    if (work) await database.change(work.sql, work.values)
-    const values = [Committed, ...keyOf(branch), Tried]
-    return (await database.change(this.#sql.update, values).catch(explainMissingTable)) > 0
+    const steps = this.#steps.get(branch.xid)
+    const earlier = steps?.get(branch.branchId)
+    this.forgetStep(branch)
+    if (earlier) return (await earlier) || this.#mark(branch)
+    // Each repeats the work, because only statements with the same text are shared.
+    for (const [branchId, marking] of steps ?? [])
+      if (!marking)
+        steps!.set(
+          branchId,
+          this.#mark({ ...branch, branchId }, work).catch(() => false)
+        )
+    return this.#mark(branch, work)
   }
 
-  /**
-   * Marks the branch and all noted steps of its transaction in one statement, and so with one flush to disk. MySQL
-   * might choose another index for this statement, and wait for the rows of other transactions.
-   */
-  async #markWithSteps({ xid, branchId }: FencedBranch, work: Statement | undefined): Promise<boolean> {
-    const id = String(branchId)
-    const steps = this.#steps.get(xid) ?? new Map<string, number>()
-    if (steps.get(id) !== Committed) {
-      const sql = work ? `WITH work AS (${work.sql}) ${this.#sql.commitMany}` : this.#sql.commitMany
-      const values = [...(work?.values ?? []), xid, `{${[id, ...steps.keys()]}}`]
-      const marked = await this.database.query(sql, values).catch(explainMissingTable)
-      for (const [one] of marked) steps.set(String(one), Committed)
-    }
-    const isMarked = steps.get(id) === Committed
-    steps.delete(id)
-    if (steps.size === 0) this.#steps.delete(xid)
-    return isMarked
+  async #mark(branch: FencedBranch, work?: Statement): Promise<boolean> {
+    const { dialect, shared } = this.database
+    if (work && dialect !== 'postgres') return shared.change(work.sql, work.values).then(() => this.#mark(branch))
+    const values = [Committed, ...keyOf(branch), Tried]
+    return (await shared.change(this.#sql.update, values, work).catch(explainMissingTable)) > 0
   }
 
   /**
@@ -284,6 +336,7 @@ export class Fence {
   #phaseOne<T>(
     { xid }: FencedBranch,
     work: (session: Session) => Promise<T>,
+    first: Statement | undefined,
     isNested = inPhaseOne.getStore() === true
   ): Promise<T> {
     const lockTimeout = this.#holders.lockTimeoutOf(xid)
@@ -295,9 +348,9 @@ export class Fence {
           const { dialect } = this.database
           await session.query(limitLockWaits(dialect, lockTimeout))
           return work(session).finally(() => dialect === 'mysql' && session.query(RESTORE_LOCK_WAITS).catch(() => {}))
-        })
+        }, first)
         .catch((error) => Promise.reject(explainConflict(error)))
-    const run = () => this.#pools.app.transaction(work)
+    const run = () => this.#pools.app.transaction(work, first)
     return isNested ? run() : this.#phaseOneSlots.run(run)
   }
 
@@ -305,7 +358,7 @@ export class Fence {
     return this.#phaseTwoSlots.run(() => this.database.transaction(work))
   }
 
-  #lease(branch: FencedBranch, from: number, to: number, sample: unknown): Lease {
+  #lease(branch: FencedBranch, from: number, to: number): Lease {
     const isNested = inPhaseOne.getStore() === true
     return new Lease({
       pools: this.#pools,
@@ -313,8 +366,7 @@ export class Fence {
       key: keyOf(branch),
       from,
       to,
-      sample,
-      transaction: (work) => (to === Tried ? this.#phaseOne(branch, work, isNested) : this.#phaseTwo(work)),
+      transaction: (work) => (to === Tried ? this.#phaseOne(branch, work, undefined, isNested) : this.#phaseTwo(work)),
       overtaken: () => (to === Tried ? tooLate(branch) : new Error('another process has changed the row in the fence'))
     })
   }
@@ -337,20 +389,12 @@ export class Fence {
     )
   }
 
-  async #insert(session: Session, sql: string, branch: FencedBranch, status: number): Promise<void> {
-    try {
-      await session.query(sql, [...keyOf(branch), branch.resourceId, status])
-    } catch (error) {
-      throw isDuplicateKey(error) ? tooLate(branch) : error
-    }
-  }
-
   /**
    * Inserts before it locks. In the other order MySQL locks the gap of a missing row, and rollbacks of different
    * branches deadlock.
    */
   async #lockOrInsert(session: Session, branch: FencedBranch, status: number): Promise<number | undefined> {
-    await session.query(this.#sql.insertIfAbsent, [...keyOf(branch), branch.resourceId, status])
+    await session.query(this.#sql.insertIfAbsent, rowOf(branch, status))
     return this.#lock(session, branch)
   }
 
@@ -385,6 +429,18 @@ function explainMissingTable(cause: unknown): never {
 
 function keyOf({ xid, branchId }: FencedBranch): string[] {
   return [xid, String(branchId)]
+}
+
+function rowOf(branch: FencedBranch, status: number): Values {
+  return [...keyOf(branch), branch.resourceId, status]
+}
+
+function explainDuplicate(branch: FencedBranch, error: unknown): unknown {
+  return isDuplicateKey(error) ? tooLate(branch) : error
+}
+
+function rolledBack({ xid, resourceId }: FencedBranch): SeataError {
+  return new SeataError('SEATA_TRANSACTION_ENDED', `the coordinator has rolled ${resourceId} back`, { xid })
 }
 
 function tooLate({ xid, resourceId }: FencedBranch): SeataError {

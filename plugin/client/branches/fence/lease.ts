@@ -17,8 +17,6 @@ export interface LeaseParts {
   /** The status of the row now, and after the handler has succeeded. */
   readonly from: number
   readonly to: number
-  /** See `lazyClient`. */
-  readonly sample: unknown
   transaction(work: (session: Session) => Promise<void>): Promise<void>
   /** The error for a row whose status another call has changed meanwhile. */
   overtaken(): Error
@@ -40,10 +38,13 @@ export class Lease {
     this.#handled.promise.catch(() => {})
   }
 
-  /** Runs the handler, and ends the lease. The status changes only if the handler succeeds. */
-  async run<T>(handler: Handler<T>): Promise<T> {
-    const { pools, sample, from, to } = this.#parts
-    const client = lazyClient(sample as object, async () => (await this.#begin()).client as object)
+  /**
+   * Runs the handler, and ends the lease. The status changes only if the handler succeeds.
+   * @param onResult called if the handler has succeeded without any SQL, so that only the status is left to write
+   */
+  async run<T>(handler: Handler<T>, onResult?: (result: T) => void): Promise<T> {
+    const { pools, from, to } = this.#parts
+    const client = lazyClient(pools.own.sample as object, async () => (await this.#begin()).client as object)
     const queries: Queries = {
       query: async (sql, values) => ((await this.#session) ?? pools.own).query(sql, values),
       change: async (sql, values) => ((await this.#session) ?? pools.own).change(sql, values)
@@ -51,9 +52,10 @@ export class Lease {
     const close = () => void this.#session?.then((session) => session.closeAtRelease()).catch(() => {})
     try {
       const result = await runHandler((guarded) => handler(guarded, queries), client, pools.own.dialect, close)
+      if (!this.#session) onResult?.(result)
       await this.#stopRenewing()
       this.#handled.resolve()
-      await (this.#committed ?? this.#setStatus(pools.own, to))
+      await (this.#committed ?? this.#setStatus(pools.own.shared, to))
       return result
     } catch (error) {
       await this.#stopRenewing()

@@ -44,8 +44,7 @@ export function statementsOf(dialect: Dialect, table: string) {
     lock: `SELECT status, CASE WHEN ${isFree} THEN 0 ELSE 1 END FROM ${table} WHERE ${row} FOR UPDATE`,
     /** Also ends a lease. */
     update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`,
-    /** Only for PostgreSQL. */
-    commitMany: `UPDATE ${table} SET status = ${Committed}, gmt_modified = ${NOW} WHERE xid = ? AND branch_id = ANY(?) AND status = ${Tried} RETURNING branch_id::text`,
+    prepared: `SELECT CONCAT(branch_id, '') FROM ${table} WHERE xid = ? AND status = ${Tried}`,
     old: old('action_name = ?'),
     oldByPattern: old('action_name LIKE ?'),
     delete: `DELETE FROM ${table} WHERE ${row} AND ${FINAL}`

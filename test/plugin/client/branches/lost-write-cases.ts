@@ -4,6 +4,7 @@ import { inspect } from 'node:util'
 import type { ExecutionContext } from 'ava'
 import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
 import { startApp } from '../../../support/app.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 import { databaseTest, type TestDatabase } from './drivers.ts'
 
@@ -25,16 +26,21 @@ async function start(t: ExecutionContext, database: TestDatabase) {
 databaseTest('a lost success needs an operator, in a launcher and in a called service', async (t, database) => {
   const { service, caller, calls, step, action } = await start(t, database)
   const reports = mock.method(service.resources, 'report').mock
-  for (const pay of [step, action]) {
-    const orders = [
-      () => service.api.transaction({}, () => pay().then(() => database.sql(LOSE))),
-      () => caller.transaction({}, ({ xid }) => service.api.join(xid, () => pay()).then(() => database.sql(LOSE)))
-    ]
-    for (const order of orders)
-      t.like(await t.throwsAsync(order()), { code: 'SEATA_NEEDS_OPERATOR', outcome: 'committed' })
+  const lose = async () => {
+    await eventually(async () => (await database.statuses()).includes(Tried))
+    await database.sql(LOSE)
   }
-  t.deepEqual([calls, await database.statuses()], [[], [Started, Started, Started, Started]])
-  t.is(reports.callCount(), 4, 'each branch reports once')
+  // A launcher notices the loss of a step before it decides: see early-cases.ts.
+  const orders = [
+    () => service.api.transaction({}, () => action().then(lose)),
+    ...[step, action].map(
+      (pay) => () => caller.transaction({}, ({ xid }) => service.api.join(xid, () => pay()).then(lose))
+    )
+  ]
+  for (const order of orders)
+    t.like(await t.throwsAsync(order()), { code: 'SEATA_NEEDS_OPERATOR', outcome: 'committed' })
+  t.deepEqual([calls, await database.statuses()], [[], [Started, Started, Started]])
+  t.is(reports.callCount(), 3, 'each branch reports once')
   t.regex(inspect(service.lines, { depth: 4 }), /the database has lost that/)
 })
 

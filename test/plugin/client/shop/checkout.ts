@@ -3,6 +3,8 @@ import { randomUUID } from 'node:crypto'
 import Fastify from 'fastify'
 import pg from 'pg'
 import client, { migrate } from '../../../../plugin/client/index.ts'
+import { ourSagas } from '../../../bench/order/sagas.ts'
+import type { Saga } from '../../../bench/order/shapes.ts'
 import type { TestContext } from '../../../support/context.ts'
 import type { SqlServer } from '../../../support/sql-server.ts'
 
@@ -61,4 +63,25 @@ export async function startCheckout(t: TestContext, server: SqlServer, { mode, p
   return async (item: number) =>
     (await app.inject({ method: 'POST', url: `/orders/${item}`, headers: { 'idempotency-key': randomUUID() } }))
       .statusCode
+}
+
+/** One saga of the benchmark. The result places an order with this id, and resolves with the status. */
+export async function startSagas(t: TestContext, server: SqlServer, port: number, name: string) {
+  const pool = new pg.Pool({ connectionString: await server.createDatabase() }).on('error', () => {})
+  t.teardown(() => pool.end())
+  await pool.query('CREATE TABLE steps (id BIGINT PRIMARY KEY, state INT)')
+  await migrate(pool, { mode: 'xa' })
+  const app = Fastify({ pluginTimeout: 0 })
+  t.teardown(() => app.close())
+  await app.register(client, { applicationId: 'shop', pool, nested: 'outside', servers: [`127.0.0.1:${port}`] })
+  const saga = ourSagas(app, app.seata.xa(pool), '$1')[name as Saga]!
+  app.post('/', { config: { transaction: { idempotency: { scope: () => 7 } } } }, async ({ body }: any) => {
+    await saga(body)
+    return {}
+  })
+  await app.ready()
+  return async (id: number) => {
+    const headers = name === 'checkout' ? { 'idempotency-key': randomUUID() } : {}
+    return (await app.inject({ method: 'POST', url: '/', headers, body: { id } })).statusCode
+  }
 }

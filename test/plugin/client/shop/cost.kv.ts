@@ -10,8 +10,8 @@ import { startCheckout } from './checkout.ts'
 
 /** The buyer also waits for one flush of the coordinator's store for each request. */
 const COSTS = {
-  at: { roundTrips: 30, flushes: 8, requests: 8 },
-  xa: { roundTrips: 21, flushes: 10, requests: 9 }
+  at: { roundTrips: 28, flushes: 8, requests: 8 },
+  xa: { roundTrips: 19, flushes: 10, requests: 9 }
 }
 
 for (const mode of ['at', 'xa'] as const)

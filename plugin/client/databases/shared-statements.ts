@@ -1,0 +1,124 @@
+// Lets statements on our own tables that would each commit alone share one round trip, one plan and one flush.
+//
+// Statements with the same text that come in one turn of the event loop, or while they wait for a connection, are sent
+// as one statement that reads their values from arrays. None waits for an earlier one. If the shared statement meets a
+// conflict or a locked row, it changes nothing, and each runs alone. So callers see no difference.
+//
+// MySQL can neither limit a lock wait to milliseconds nor tell which rows it has changed, so there each runs alone.
+import { setImmediate } from 'node:timers/promises'
+import type { Queries, Statement, Values } from './queries.ts'
+import type { Dialect } from './sql/tokens.ts'
+
+export const MAX_SHARED = 100
+/** Not zero, because a table that grows takes a short lock too. */
+const LOCK_TIMEOUT = '10ms'
+/** The SQLSTATEs after which a statement has certainly changed nothing, and that only some of its rows may deserve. */
+const UNDONE = /^(2[23]|40001|40P01|42501|5[45]|P0)/
+
+/** The connections on which the statements run. */
+interface Pool {
+  readonly dialect: Dialect
+  briefly<T>(work: (session: Queries) => Promise<T>): Promise<T>
+}
+
+interface Member {
+  readonly values: Values
+  alone(queries: Queries): Promise<unknown>
+  /** Gets its rows of the shared statement, and returns undefined if it must run alone after all. */
+  resultOf(rows: unknown[][]): unknown
+  readonly result: PromiseWithResolvers<unknown>
+}
+
+export class SharedStatements implements Queries {
+  readonly #pool: Pool
+  /** The statements that are not sent yet, by their text. */
+  readonly #groups = new Map<string, Member[]>()
+
+  constructor(pool: Pool) {
+    this.#pool = pool
+  }
+
+  /** For `SELECT … FROM table WHERE …`, without an order or a lock. */
+  query(sql: string, values: Values = []): Promise<unknown[][]> {
+    const alone = (queries: Queries) => queries.query(sql, values)
+    return this.#add([sql], values, alone, (rows) => rows)
+  }
+
+  /**
+   * For `INSERT … VALUES (…)`, and for `UPDATE … WHERE …` of one row by its key.
+   * @param before such a statement that commits together with this one. Only for PostgreSQL
+   */
+  change(sql: string, values: Values = [], before?: Statement): Promise<number> {
+    const texts = before ? [before.sql, sql] : [sql]
+    const all = before ? [...before.values, ...values] : values
+    const alone = (queries: Queries) => queries.change(before ? `WITH work AS (${before.sql}) ${sql}` : sql, all)
+    // Of two updates of one row, the shared statement carries out only one. An insert adds all rows or none.
+    return this.#add(texts, all, alone, (rows) => (sql.startsWith('INSERT') ? 1 : rows.length || undefined))
+  }
+
+  #add<T>(
+    texts: readonly string[],
+    values: Values,
+    alone: (queries: Queries) => Promise<T>,
+    resultOf: (rows: unknown[][]) => T | undefined
+  ): Promise<T> {
+    if (this.#pool.dialect !== 'postgres') return this.#pool.briefly(alone)
+    const member: Member = { values, alone, resultOf, result: Promise.withResolvers() }
+    const name = texts.join()
+    const group = this.#groups.get(name)
+    if (group && group.length < MAX_SHARED) group.push(member)
+    else void this.#send(name, texts, [member])
+    return member.result.promise as Promise<T>
+  }
+
+  /** Never rejects. */
+  async #send(name: string, texts: readonly string[], group: Member[]): Promise<void> {
+    this.#groups.set(name, group)
+    const close = () => this.#groups.get(name) === group && this.#groups.delete(name)
+    await setImmediate()
+    try {
+      const results = await this.#pool.briefly(async (session) => {
+        close()
+        return group.length === 1 ? [await group[0]!.alone(session)] : together(session, texts, group)
+      })
+      for (const [i, { result, alone }] of group.entries()) result.resolve(results[i] ?? this.#pool.briefly(alone))
+    } catch (error) {
+      close()
+      for (const { result } of group) result.reject(error)
+    }
+  }
+}
+
+/** Resolves with the result of each member that need not run alone. */
+async function together(session: Queries, texts: readonly string[], group: readonly Member[]): Promise<unknown[]> {
+  const columns = group[0]!.values.map((_, i) => group.map(({ values }) => values[i]!))
+  try {
+    const rows = await session.query(sharedSql(texts, group[0]!.values), columns as never)
+    const byMember = Map.groupBy(rows, (row) => Number(row.shift()))
+    return group.map(({ resultOf }, i) => resultOf(byMember.get(i + 1) ?? []))
+  } catch (error) {
+    if (UNDONE.test(String((error as { code?: unknown }).code))) return []
+    throw error
+  }
+}
+
+/** Rewrites statements so that their parameters are the columns of `given`. Each result row begins with its number. */
+function sharedSql(texts: readonly string[], sample: Values): string {
+  let count = 0
+  const parts = texts.map((sql) =>
+    sql
+      .replaceAll('?', () => `given.v${count++}`)
+      .replace(/^(INSERT .*) VALUES \((.*)\)$/, '$1 SELECT $2 FROM given')
+      .replace(/^(UPDATE .*?) WHERE /, '$1 FROM given WHERE ')
+      .replace(/^SELECT (.*?) FROM /, 'SELECT given.n, $1 FROM given, ')
+  )
+  const last = parts
+    .pop()!
+    .replace(/^(UPDATE .*?)(?: RETURNING (.*))?$/, (_, update, more) =>
+      more ? `${update} RETURNING given.n, ${more}` : `${update} RETURNING given.n`
+    )
+  const arrays = sample.map((value) => (typeof value === 'number' ? '?::bigint[]' : '?::text[]'))
+  const given = `SELECT * FROM unnest(${arrays}) WITH ORDINALITY AS t(${sample.map((_, i) => `v${i}`)}, n)
+    WHERE (SELECT set_config('lock_timeout', '${LOCK_TIMEOUT}', true)) IS NOT NULL`
+  return `WITH ${[`given AS (${given})`, ...parts.map((part) => `work AS (${part})`)]} ${last}`
+}

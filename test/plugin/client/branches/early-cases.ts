@@ -1,0 +1,198 @@
+// What must hold although a caller waits neither for reports, nor for the note of a success, nor for unseen commits.
+import { mock } from 'node:test'
+import type { ExecutionContext } from 'ava'
+import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
+import { progressOf } from '../../../../plugin/client/branches/input.ts'
+import { SharedStatements } from '../../../../plugin/client/databases/shared-statements.ts'
+import { migrate } from '../../../../plugin/client/index.ts'
+import { startApp } from '../../../support/app.ts'
+import { eventually, PATIENCE_MS, turns } from '../../../support/eventually.ts'
+import { startClient } from '../../../support/node-client.ts'
+import { databaseTest, note, type TestDatabase } from './drivers.ts'
+
+const { Started, Tried, Committed, RolledBack, Suspended } = FenceStatus
+const refuse = () => Promise.reject(new Error('refused'))
+
+async function start(t: ExecutionContext, database: TestDatabase) {
+  const { app, port } = await startApp(t, { retryPeriod: 10 })
+  const pool = database.pool()
+  await migrate(pool, { mode: 'tcc' })
+  const client = await startClient(t, port, { pool, closeTimeout: PATIENCE_MS })
+  const { api } = client
+  const calls: string[] = []
+  const external = { effects: 'external', run: (id: string) => calls.push(`pay ${id}`) } as const
+  const refund = (id: string) => calls.push(`refund ${id}`)
+  const local =
+    (text: string) =>
+    (id: string, { client }: any) =>
+      note(client, `${text} ${id}`)
+  const actions = {
+    pay: api.step('pay', { ...external, compensate: refund }),
+    hold: api.tcc('hold', { effects: 'external', prepare: external.run, commit() {}, rollback: refund }),
+    write: api.step('write', { effects: 'local', run: local('write'), compensate: local('undo') }),
+    reserve: api.tcc('reserve', { effects: 'local', prepare: local('try'), commit: local('confirm'), rollback() {} }),
+    mail: api.afterCommit('mail', { run() {} })
+  }
+  const open = async () => (await app.inject('/api/v1/transactions')).json().items
+  const ended = () => eventually(async () => (await open()).length === 0, 'the end of phase two')
+  return { client, api, port, calls, open, ended, ...actions }
+}
+
+/** Lets `before` run first whenever the client gives a row this status outside a local transaction. */
+function beforeStatus(t: ExecutionContext, status: number, before: () => Promise<unknown>): void {
+  const { change } = SharedStatements.prototype
+  const { mock: method } = mock.method(SharedStatements.prototype, 'change', async function (this: any, ...args: any) {
+    if (/^UPDATE .*SET status/.test(args[0]) && args[1][0] === status) await before()
+    return change.apply(this, args)
+  })
+  t.teardown(() => method.restore())
+}
+
+databaseTest('a launcher goes on while a success is written, and commits only after that', async (t, database) => {
+  const { client, api, calls, ended, pay, hold } = await start(t, database)
+  const commits = mock.method(client.transactions.requests, 'commit').mock
+  let gate = Promise.withResolvers<void>()
+  beforeStatus(t, Tried, () => gate.promise)
+  for (const action of [pay, hold]) {
+    for (const isLost of [false, true]) {
+      gate = Promise.withResolvers()
+      calls.length = 0
+      commits.resetCalls()
+      const order = api.transaction({}, () =>
+        action('a')
+          .then(() => action('b'))
+          .then(() => calls.push('returned'))
+      )
+      await eventually(() => calls.includes('returned'))
+      await turns()
+      t.is(commits.callCount(), 0)
+      if (isLost) gate.reject(new Error('broken'))
+      else gate.resolve()
+      t.is(
+        await order.then(
+          () => 'committed',
+          ({ outcome }) => outcome
+        ),
+        isLost ? 'rolledBack' : 'committed'
+      )
+      await ended()
+      t.deepEqual(calls, ['pay a', 'pay b', 'returned', ...(isLost ? ['refund b', 'refund a'] : [])])
+    }
+  }
+})
+
+databaseTest('a called service answers only when the success is written', async (t, database) => {
+  const { api, port, pay } = await start(t, database)
+  const caller = await startClient(t, port, { applicationId: 'caller' })
+  const seen: string[] = []
+  beforeStatus(t, Tried, () => turns().then(() => seen.push('written')))
+  beforeStatus(t, Committed, () => turns().then(() => seen.push('committed')))
+  await caller.api.transaction({}, ({ xid }) => api.join(xid, () => pay('a')).then(() => seen.push('answered')))
+  t.deepEqual(seen, ['written', 'answered', 'committed'])
+})
+
+databaseTest('the answer waits for TCC commits, and closing for those of steps and messages', async (t, database) => {
+  const { client, api, open, write, reserve, pay, mail } = await start(t, database)
+  const gate = Promise.withResolvers<void>()
+  beforeStatus(t, Committed, () => gate.promise)
+  await api.transaction({}, async () => {
+    for (const action of [reserve, reserve, write, pay, mail, mail]) await action('a')
+  })
+  t.deepEqual((await database.notes()).sort(), ['confirm a', 'confirm a', 'try a', 'try a', 'write a'])
+  t.like(await open(), [{ status: 'Committing' }])
+  const closed = client.close()
+  await turns()
+  gate.resolve()
+  await closed
+  t.deepEqual(await database.statuses(), [Committed, Committed, Committed, Committed])
+  const outbox = database.dialect === 'mysql' ? 'seata_outbox' : 'seata.outbox'
+  t.is((await database.sql(`SELECT id FROM ${outbox}`)).length, 2)
+})
+
+databaseTest('closing does not wait for an unseen commit that fails', async (t, database) => {
+  const { client, api, open, write } = await start(t, database)
+  beforeStatus(t, Committed, refuse)
+  await api.transaction({}, () => write('a').then(() => write('b')))
+  await client.close()
+  t.like(await open(), [{ status: 'CommitRetrying' }])
+  t.false(JSON.stringify(client.lines).includes('still running'))
+})
+
+databaseTest('a launcher rolls back if the database has lost one of its steps', async (t, database) => {
+  const { api, calls, ended, pay } = await start(t, database)
+  const order = api.transaction({}, async () => {
+    for (const id of 'abc') await pay(id)
+    await eventually(async () => `${await database.statuses()}` === `${[Tried, Tried, Tried]}`)
+    const [, { id }] = await database.sql("SELECT CONCAT(branch_id, '') AS id FROM tcc_fence_log ORDER BY branch_id")
+    await database.sql(`UPDATE tcc_fence_log SET status = ${Started} WHERE branch_id = ${id}`)
+  })
+  t.like(await t.throwsAsync(order), { outcome: 'rolledBack', cause: { code: 'SEATA_LOCAL_TRANSACTION_LOST' } })
+  await ended()
+  t.deepEqual(calls.slice(3), ['refund c', 'refund b', 'refund a'])
+})
+
+databaseTest(
+  'neither a replica that lags nor a failed check keeps a healthy order from committing',
+  async (t, database) => {
+    const { api, calls, ended, pay, write } = await start(t, database)
+    for (const answer of [async () => [], refuse]) {
+      const { mock: query } = mock.method(SharedStatements.prototype, 'query', answer)
+      await api.transaction({}, () => write('a').then(() => pay('a'))).finally(() => query.restore())
+      t.is(query.callCount(), 1)
+    }
+    await ended()
+    t.deepEqual([calls, await database.statuses()], [['pay a', 'pay a'], Array(4).fill(Committed)])
+  }
+)
+
+databaseTest('a rollback that overtakes the report still notices a deleted row', async (t, database) => {
+  const { client, api, write } = await start(t, database)
+  const gate = Promise.withResolvers<void>()
+  mock.method(client.resources, 'report', () => gate.promise)
+  const order = api.transaction({}, () =>
+    write('a')
+      .then(() => database.sql('DELETE FROM tcc_fence_log'))
+      .then(refuse)
+  )
+  t.like(await t.throwsAsync(order), { code: 'SEATA_NEEDS_OPERATOR', outcome: 'rolledBack' })
+  gate.resolve()
+})
+
+databaseTest('another replica refunds a payment whose report and row are both lost', async (t, database) => {
+  const { client, api, calls, pay } = await start(t, database)
+  const registrations = mock.method(client.resources, 'register').mock
+  await api.transaction({}, () => pay('a'))
+  const crash = (xid: string) => client.resources.register({ ...registrations.calls[0]!.arguments[0], xid })
+  await t.throwsAsync(api.transaction({}, ({ xid }) => crash(xid).then(refuse)))
+  t.deepEqual([calls, (await database.statuses()).at(-1)], [['pay a', 'refund a'], RolledBack])
+})
+
+databaseTest('a launcher does not refund a payment that it has not begun', async (t, database) => {
+  const { api, calls, pay } = await start(t, database)
+  mock.method(SharedStatements.prototype, 'change', refuse, { times: 1 })
+  await t.throwsAsync(api.transaction({}, () => pay('a')))
+  t.deepEqual([calls, await database.statuses()], [[], [Suspended]])
+})
+
+databaseTest(
+  'the report of a failure follows that of the row, and its step is undone beside a good one',
+  async (t, database) => {
+    const { client, api, port, ended, write } = await start(t, database)
+    const caller = await startClient(t, port, { applicationId: 'caller' })
+    const [report, stored] = [client.resources.report.bind(client.resources), [] as unknown[]]
+    // Like Seata's server.
+    mock.method(client.transactions.requests as any, 'veto', async () => false)
+    mock.method(client.resources, 'report', async (...args: Parameters<typeof report>) => {
+      if (args[0].isInBackground) await turns(50)
+      await report(...args)
+      stored.push(progressOf(args[0].applicationData!).failed)
+    })
+    await caller.api.transaction({}, async ({ xid }) => {
+      await api.join(xid, () => write('good'))
+      await t.throwsAsync(api.join(xid, () => write('bad').then(refuse)))
+    })
+    await ended()
+    t.deepEqual(stored, [undefined, undefined, true])
+    t.deepEqual(await database.notes(), ['write good', 'write bad', 'undo bad'])
+  }
+)
