@@ -17,6 +17,10 @@ export class Slots {
     this.#maxWait = maxWait
   }
 
+  get isFull(): boolean {
+    return this.#free === 0
+  }
+
   async run<T>(job: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--
     else await this.#turn()

@@ -1,9 +1,9 @@
 // The connections of one client. Automatic rollback, fences, messages and keys share them, for each pool of the app.
 
 import { invalidOption } from '../common/errors.ts'
-import { MAX_DEPTH } from '../transactions/writers.ts'
 import { Database } from './database.ts'
 import { jdbcUrlOf } from './jdbc-url.ts'
+import { JoinedPools } from './joined-pools.ts'
 import { LocalTransactions } from './local-transactions.ts'
 import { MysqlConnections, mysqlPoolOf } from './mysql.ts'
 import { plainPoolOf } from './plain-pool.ts'
@@ -30,11 +30,7 @@ export interface Pools {
    * that transaction's rows.
    */
   readonly readers: Database
-  /**
-   * For joined requests while their usual pool is full, one for each depth of calls. The holders of one wait only for
-   * deeper calls, so services that call each other cannot deadlock.
-   */
-  readonly joined: readonly Database[]
+  readonly joined: JoinedPools
 }
 
 const MAX_OWN_CONNECTIONS = 32
@@ -71,7 +67,7 @@ export class Databases {
         spare: app.copy(app.size + 1, true, 'transactions that hold rows'),
         overflow: app.copy(ownSize(app.size), true, 'work outside of transactions'),
         readers: app.copy(ownSize(app.size), true, 'reads beside local transactions'),
-        joined: Array.from({ length: MAX_DEPTH }, () => app.copy(joinedSize(app.size), true, 'joined requests'))
+        joined: new JoinedPools(app, joinedSize(app.size))
       })
     return this.#byPool.get(original)!
   }
@@ -79,7 +75,7 @@ export class Databases {
   /** The pools of the application stay open. */
   async close(): Promise<void> {
     await Promise.allSettled(
-      [...this.#byPool.values()].flatMap(({ app, ...copies }) => Object.values(copies).flat()).map((one) => one.close())
+      [...this.#byPool.values()].flatMap(({ app, ...copies }) => Object.values(copies)).map((one) => one.close())
     )
   }
 }

@@ -2,7 +2,8 @@
 import { withoutLogin } from '../../../tc-core/base/secrets.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { SeataError } from '../common/errors.ts'
-import { type Database, type Session, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import { type Database, WAIT_TIMEOUT_MS } from '../databases/database.ts'
+import { useFirst } from '../databases/joined-pools.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
 import { readSql } from '../databases/sql/sql.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
@@ -31,6 +32,7 @@ export class XaMode implements Mode, Branches {
     this.locals = parts.databases.locals
     this.#resource = resource
     this.#parts = parts
+    resource.pools.joined.caller = () => this.current()?.writers
   }
 
   current(): ManagedTransaction | undefined {
@@ -140,7 +142,7 @@ export class XaMode implements Mode, Branches {
       try {
         // Avoids an `await` if it can, so that no other caller takes the last free connection first.
         const database = pool instanceof Promise ? await pool : pool
-        const joined = database.isExhausted && this.#resource.pools.joined[transaction.writers.depth - 1]
+        const joined = database.isExhausted && this.#resource.pools.joined.for(transaction.writers)
         await this.#useFirst(joined ? [database, joined] : [database], use)
       } finally {
         this.#takenByBranches--
@@ -152,12 +154,8 @@ export class XaMode implements Mode, Branches {
     return new SharedConnection((use) => this.#useFirst(pools, use))
   }
 
-  /** Uses a connection from whichever pool has one first, and resolves when that use has ended. */
-  async #useFirst(pools: Database[], use: (link: Link) => Promise<void>): Promise<void> {
-    let using: Promise<void> | undefined
-    const offer = async ({ client }: Session) => !using && (using = use(this.engine.link(client as object)))
-    await Promise.any(pools.map((pool) => pool.withConnection(offer))).catch(({ errors }) => Promise.reject(errors[0]))
-    await using
+  #useFirst(pools: Database[], use: (link: Link) => Promise<void>): Promise<void> {
+    return useFirst(pools, ({ client }) => use(this.engine.link(client as object)))
   }
 
   get #fullPool(): string {

@@ -35,6 +35,7 @@ import { NeedsOperator, SeataError } from '../../common/errors.ts'
 import { Slots } from '../../common/slots.ts'
 import type { Branch, PhaseTwoResult } from '../../connection/resource.ts'
 import {
+  type Connection,
   type Database,
   type Queries,
   type Session,
@@ -43,6 +44,7 @@ import {
   WAIT_TIMEOUT_MS
 } from '../../databases/database.ts'
 import type { Pools } from '../../databases/databases.ts'
+import { useFirst } from '../../databases/joined-pools.ts'
 import { explainConflict, limitLockWaits, RESTORE_LOCK_WAITS } from '../../databases/lock-waits.ts'
 import { findOwnTable, isDuplicateKey, isMissingTable } from '../../databases/own-tables.ts'
 import type { RowHolders } from '../../databases/row-holders.ts'
@@ -94,7 +96,7 @@ export class Fence {
     this.#holders = holders
     this.#pools = pools
     this.#phaseOneSlots = new Slots(Math.max(1, Math.floor(pools.app.size * 0.8)))
-    this.#phaseTwoSlots = new Slots(pools.own.size - 1, WAIT_TIMEOUT_MS)
+    this.#phaseTwoSlots = new Slots(pools.own.size - 1, WAIT_TIMEOUT_MS, pools.own.name)
     this.#sql = statementsOf(pools.own.dialect, FENCE_TABLE)
   }
 
@@ -350,8 +352,15 @@ export class Fence {
           return work(session).finally(() => dialect === 'mysql' && session.query(RESTORE_LOCK_WAITS).catch(() => {}))
         }, first)
         .catch((error) => Promise.reject(explainConflict(error)))
-    const run = () => this.#pools.app.transaction(work, first)
-    return isNested ? run() : this.#phaseOneSlots.run(run)
+    const { app, joined } = this.#pools
+    const slots = this.#phaseOneSlots
+    const usual: Pick<Database, 'withConnection'> = isNested
+      ? app
+      : { withConnection: (use) => slots.run(() => app.withConnection(use)) }
+    const run = (connection: Connection) => connection.transaction(() => work(connection), first)
+    // The requests that hold the pool, or wait for it in the slots, may be waiting for this one.
+    const extra = joined.for()
+    return extra && (app.isExhausted || slots.isFull) ? useFirst([usual, extra], run) : usual.withConnection(run)
   }
 
   #phaseTwo<T>(work: (session: Session) => Promise<T>): Promise<T> {

@@ -138,6 +138,32 @@ xaTest(
   }
 )
 
+xaTest('a joined action gets a connection while launchers hold the pool and its slots', async (t, database) => {
+  const { api, pool, plain, begin, commit, transactions } = await database.service({ size: 1 })
+  const book = api.step('book', {
+    fence: plain,
+    effects: 'local',
+    run: (id: number, { client }: any) => client.query(add(id)),
+    compensate() {}
+  })
+  await book.ready()
+  const xid = await begin()
+  const [hasWritten, hasAnswer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const holder = commit(async () => {
+    await pool.query(take(1))
+    hasWritten.resolve()
+    await hasAnswer.promise
+  })
+  await hasWritten.promise
+  const queued = commit(() => book(1))
+  await api.join(xid, () => book(2))
+  const refused = await api.join(xid, () => book(2).catch(() => 'refused'))
+  t.deepEqual([refused, await database.entries()], ['refused', [2]])
+  hasAnswer.resolve()
+  await Promise.all([holder, queued, transactions.requests.commit(xid)])
+  t.deepEqual(await database.entries(), [1, 2])
+})
+
 xaTest('an error that a full pool has caused names the pool', async (t, { service, dialect }) => {
   const { api, pool, plain, onConnection, transactions, commit } = await service({ size: 1, resourceId: 'stock' })
   const message = /the pool of stock, whose 1 connections are all taken/
