@@ -31,7 +31,7 @@ async function start(t: ExecutionContext, database: TestDatabase) {
     hold: api.tcc('hold', { effects: 'external', prepare: external.run, commit() {}, rollback: refund }),
     write: api.step('write', { effects: 'local', run: local('write'), compensate: local('undo') }),
     reserve: api.tcc('reserve', { effects: 'local', prepare: local('try'), commit: local('confirm'), rollback() {} }),
-    mail: api.afterCommit('mail', { run() {} })
+    mail: api.afterCommit('mail', { run(_: string) {} })
   }
   const open = async () => (await app.inject('/api/v1/transactions')).json().items
   const ended = () => eventually(async () => (await open()).length === 0, 'the end of phase two')

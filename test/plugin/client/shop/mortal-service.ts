@@ -56,7 +56,8 @@ async function serve({ applicationId, url, servers, checkout }: Settings): Promi
     mixed: seata.step('mixed', {
       effects: 'external',
       run: (part: Part, context) => charge(part).then(() => note('done')(part, context)),
-      compensate: (part: Part, context) => refund(part).then(() => context.isSqlKept && note('undone')(part, context))
+      compensate: (part: Part, context) =>
+        refund(part).then(() => (context.isSqlKept ? note('undone')(part, context) : undefined))
     }),
     action: seata.tcc('action', {
       effects: 'local',
