@@ -1,5 +1,5 @@
 // The gateway's metrics: requests by type and outcome, retries, parked requests, bytes and frames.
-import { type AnswerCode, ERRORS, type ExceptionName } from '../../tc-core/base/errors.ts'
+import { type AnswerCode, ERRORS, type ExceptionName, errorMessage } from '../../tc-core/base/errors.ts'
 import { CALL_FAILURES, REFUSALS, type Refusal } from '../../tc-core/link/contract.ts'
 import { Attempts } from '../../tc-core/telemetry/attempts.ts'
 import {
@@ -23,6 +23,8 @@ import {
   RegisterTM
 } from '../../tc-core/wire/messages/index.ts'
 import { limitIn } from './request-limits.ts'
+
+const ON_HOLD = errorMessage('SEATA_ON_HOLD')
 
 const NO_EXCEPTIONS = Object.values(ERRORS).flatMap((one) => ('exception' in one ? [[one.exception, 0] as const] : []))
 
@@ -110,7 +112,8 @@ export class GatewayMetrics {
     const requests = this.#of(type)
     if (seconds !== undefined) requests.seconds.add(seconds, traceId)
     // Clients try again after a conflict, so only the end of the transaction tells whether they have failed.
-    if (failure && !isLockConflict(failure.exception))
+    // The hold is a problem of its own, which ends as soon as it is over.
+    if (failure && !isLockConflict(failure.exception) && failure.message !== ON_HOLD)
       this.#countRefusal(requests.name, failure.message, limitIn(failure.message))
     else this.attempts.count(requests.name)
     if (failure === null) {

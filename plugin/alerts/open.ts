@@ -20,7 +20,7 @@ import { rollbackSharesOf } from '../config/options/rollback-shares.ts'
 import { folderOf } from '../config/options/values.ts'
 import { type AtGateway, type Finding, found } from '../problems/finding.ts'
 import type { Facts } from '../problems/rules.ts'
-import { mergeServices } from '../problems/services.ts'
+import { listedServices, mergeServices } from '../problems/services.ts'
 import type { Tls } from '../security/tls/tls.ts'
 import { httpUsageOf } from '../system/open-files.ts'
 import type { Shutdown } from '../system/shutdown.ts'
@@ -193,7 +193,7 @@ async function watchJavaServers(context: GatewayContext): Promise<Watcher[]> {
 function watchServices({ name, gateway, others, openAlerts, families, shutdown }: GatewayContext): Watcher {
   const { clients } = gateway
   const reported = () => mergeServices(clients.reports.reported)
-  openAlerts.services = () => mergeServices(clients.reports.all(clients.sessions))
+  openAlerts.services = () => listedServices(clients.reports.all(clients.sessions))
   families.push(...serviceFamilies(reported))
   const watch = new ServiceWatch(
     () => ({ name, services: reported(), alerts: openAlerts.list() }),

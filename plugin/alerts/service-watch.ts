@@ -4,7 +4,7 @@
 import { type Family, gauge } from '../../tc-core/telemetry/metrics.ts'
 import { LEFTOVER_KINDS, type LeftoverKind, type ServiceState } from '../../tc-core/wire/leftovers.ts'
 import type { Finding } from '../problems/finding.ts'
-import { mergeServices, PROBLEM_OF, serviceProblems, totalOf } from '../problems/services.ts'
+import { listedServices, PROBLEM_OF, serviceProblems, totalOf } from '../problems/services.ts'
 
 /** How often the other gateways are asked (ms). The alerts wait longer than that before they open. */
 export const ASK_MS = 2_000
@@ -35,7 +35,7 @@ export class ServiceWatch {
       isAlerting(own, kind) ||
       !others.some((one) => isAlerting(one, kind) || (one.name < own.name && hasHeard(one, kind)))
     const ours: readonly string[] = kinds.filter(isOurs)
-    const services = mergeServices([own, ...others].flatMap(({ services = [] }) => services))
+    const services = listedServices([own, ...others].flatMap(({ services = [] }) => services))
     this.findings = serviceProblems(services).filter(({ kind }) => ours.includes(kind))
   }
 }

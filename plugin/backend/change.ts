@@ -33,6 +33,12 @@ export interface Change {
   readonly text: string
   /** Why an operator has changed the cluster, if they gave a reason. */
   readonly reason?: string
+  /** For `mark`, `declare` and `skip`: how the transaction has ended. */
+  readonly outcome?: 'committed' | 'rolled-back'
+  /** For `mark`: the id of the only branch that was marked. */
+  readonly branch?: string
+  /** For `release`: the row, as `table:key`. */
+  readonly row?: string
   /** When the change happened, if that was before it was noticed (Unix ms). */
   readonly at?: number
 }

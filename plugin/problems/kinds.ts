@@ -137,8 +137,14 @@ const OF_SERVICES = {
   openMs: 5_000,
   resolveMs: 15_000,
   page: 'overview',
-  detail: ({ count, source, minutes, examples, silent }: Values) =>
-    `at least ${count}, the oldest for at least ${minutes} min in ${source}, such as ${examples}${silent && `; the last report came ${silent} s ago`}`
+  detail: ({ count, source, minutes, examples, stopped, silent }: Values) =>
+    [
+      `at least ${count}, the oldest${minutes ? ` for at least ${minutes} min` : ''} in ${source}, such as ${examples}`,
+      stopped && `the service no longer tries ${stopped} of them`,
+      silent && `the last report came ${silent} s ago`
+    ]
+      .filter(Boolean)
+      .join('; ')
 } as const
 
 const OF_LIMITS = {
@@ -258,7 +264,7 @@ const KINDS = {
     detail: ({ since = '', undecided, decided, paused }) =>
       `Open transactions: ${undecided} undecided, ${decided} decided, ${paused} paused. ${unknownBranches(since)}`,
     advice:
-      'Find out from your services how each undecided transaction has ended, and use `tx declare`. Use `tx skip` if its phase two has already run, or `tx pause` if you cannot tell yet. Finish the unknown branches by hand, as docs/guides/operate/backup.md describes. Then run `fastify-seata end-hold`.'
+      'Find out from your services how each undecided transaction has ended, and use `tx declare`, which is final. Use `tx skip` if its phase two has already run, or `tx pause` if you cannot tell yet. Finish the unknown branches by hand, as docs/guides/operate/backup.md describes. Then run `fastify-seata end-hold`.'
   },
   transactions: {
     ...CRITICAL,
@@ -275,15 +281,14 @@ const KINDS = {
     ...CRITICAL,
     ...OF_SERVICES,
     title: (subjects) => `${they(subjects, 'sees', 'see')} old prepared XA branches`,
-    advice:
-      "They keep rows locked in the service's database. `tx show XID` gives the outcome, and the service's log has the SQL that settles each branch."
+    advice: `They keep rows locked in the service's database, and its log has the SQL that settles each. \`tx show XID\` gives the outcome, unless the coordinator does not know the transaction, as after a restore. Then look up the XID in tcc_fence_log of the other services, where the status 2 proves a commit, or in your data: see "Writers hang" in docs/guides/operate/on-call.md.`
   },
   'unsent-messages': {
     ...WARNING,
     ...OF_SERVICES,
     title: (subjects) => `${they(subjects, 'has', 'have')} unsent messages`,
     advice:
-      'Their transactions are committed, and the service keeps trying. Repair what the error names. After NeedsOperator, call retry() in the service.'
+      'Their transactions are committed. Repair what the error names. The service then sends them by itself, except those whose handler has thrown NeedsOperator. For those, call retry() in the service.'
   },
   clocks: {
     ...WARNING,

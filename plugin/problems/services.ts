@@ -8,12 +8,13 @@ import {
   REPORT_MS,
   type ServiceState
 } from '../../tc-core/wire/leftovers.ts'
+import { advise } from './advice.ts'
 import { type Finding, found } from './finding.ts'
 import type { Kind } from './kinds.ts'
 
 /** An older report counts only if no replica has sent a newer one (ms). */
 const FRESH_MS = 2.5 * REPORT_MS
-/** The most services in a list. Those with leftovers come first. */
+/** The most services in a status. Those with leftovers come first. */
 export const MAX_SERVICES = 200
 
 export const PROBLEM_OF = { messages: 'unsent-messages', branches: 'old-branches' } as const satisfies Record<
@@ -37,7 +38,8 @@ const LEFTOVERS = object(
     examples: list(EXAMPLE, 'The oldest ones'),
     heardMsAgo: whole('The age of the report')
   },
-  'What is left over in one outbox or database'
+  'What is left over in one outbox or database',
+  { stopped: whole('How many of the messages wait for an operator; missing if the service does not tell') }
 )
 export const SERVICES = list(
   object(
@@ -50,6 +52,8 @@ export const SERVICES = list(
   ),
   `What services report, at most ${MAX_SERVICES}`
 )
+
+const hasLeftovers = ({ leftovers }: ServiceState): boolean => leftovers.some(({ count }) => count)
 
 /** One item for each application. The result can be merged again. */
 export function mergeServices(states: readonly ServiceState[]): ServiceState[] {
@@ -65,9 +69,13 @@ export function mergeServices(states: readonly ServiceState[]): ServiceState[] {
       }
     }
   )
-  const rank = ({ leftovers }: ServiceState) => Number(leftovers.some(({ count }) => count))
-  return merged.sort((a, b) => rank(b) - rank(a) || a.application.localeCompare(b.application)).slice(0, MAX_SERVICES)
+  const rank = (service: ServiceState) => Number(hasLeftovers(service))
+  return merged.sort((a, b) => rank(b) - rank(a) || a.application.localeCompare(b.application))
 }
+
+/** The same, as far as it fits into a status. */
+export const listedServices = (states: readonly ServiceState[]): ServiceState[] =>
+  mergeServices(states).slice(0, MAX_SERVICES)
 
 /**
  * Replicas see the same database, so their counts are not added. The highest counts, because a replica that has just
@@ -84,7 +92,8 @@ export function totalOf({ leftovers }: ServiceState, kind: LeftoverKind) {
   const all = leftovers.filter((one) => one.kind === kind).sort((a, b) => b.oldestMs - a.oldestMs)
   const count = all.reduce((sum, one) => sum + (one.count ?? 0), 0)
   const isKnown = count > 0 || (all.length > 0 && all.every((one) => one.count === 0 && one.heardMsAgo <= FRESH_MS))
-  return isKnown ? { count, oldest: all.find((one) => one.count) ?? all[0]! } : null
+  const stopped = all.reduce((sum, one) => sum + (one.stopped ?? 0), 0)
+  return isKnown ? { count, stopped, oldest: all.find((one) => one.count) ?? all[0]! } : null
 }
 
 /** Whether anything about a service is not known. */
@@ -93,6 +102,8 @@ export function isUnknown(service: ServiceState): boolean {
 }
 
 export function serviceProblems(services: readonly ServiceState[]): Finding[] {
+  // If even the last service of a full list has leftovers, others may not have fitted.
+  const isCut = services.length === MAX_SERVICES && hasLeftovers(services.at(-1)!)
   return services.flatMap((service) =>
     LEFTOVER_KINDS.flatMap((kind) => {
       const total = totalOf(service, kind)
@@ -103,7 +114,10 @@ export function serviceProblems(services: readonly ServiceState[]): Finding[] {
         source,
         minutes: Math.floor(oldestMs / 60_000),
         examples: examples.map(({ id, error }) => (error ? `${id} (${error})` : id)).join(', '),
-        silent: heardMsAgo > FRESH_MS ? Math.round(heardMsAgo / 1_000) : ''
+        silent: heardMsAgo > FRESH_MS ? Math.round(heardMsAgo / 1_000) : '',
+        ...(total.stopped > 0 && { stopped: total.stopped }),
+        ...(total.stopped === total.count && { advice: advise('stopped-messages') }),
+        ...(isCut && { hasMore: 1 })
       })
     })
   )

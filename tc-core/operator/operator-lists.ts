@@ -6,6 +6,8 @@ import type { Cursor, LockDetail, Timeline, TransactionDetail, TransactionSummar
  * Items of one answer, whatever limit was asked for: with the longest texts, they still fit into one frame of a link.
  */
 export const MAX_ITEMS = 500
+/** Up to this size, a page knows whether it is the last, because it can ask for one item more. */
+export const EXACT_PAGE = MAX_ITEMS - 1
 
 /** The most transactions that are remembered as waiting for a row. */
 export const MAX_WAITING = 10

@@ -378,7 +378,7 @@ export const PLAN = object(
     refused: orNull(
       object({ code: text('Stable code'), text: text('The reason in English') }, 'Why the action is not possible')
     ),
-    dangerous: flag('Data can become wrong: the XID has to be sent as `confirm`'),
+    dangerous: flag('Data can become wrong, so the action needs a confirmation'),
     status: object({ before: text('Status now'), after: text('Status right after the action') }, "Seata's names"),
     branches: list(
       object(

@@ -20,9 +20,16 @@ const MAX_BYTES = MAX_LEFTOVERS * (2 * MAX_EXAMPLES + 2) * MAX_TEXT * 6
 
 const cut = (text: unknown) => String(text).slice(0, MAX_TEXT).toWellFormed()
 
-function bounded({ kind, source, count, oldestMs, examples }: Leftovers): Leftovers {
+function bounded({ kind, source, count, stopped, oldestMs, examples }: Leftovers): Leftovers {
   const some = examples.slice(0, MAX_EXAMPLES).map(({ id, error }) => ({ id: cut(id), error: cut(error) }))
-  return { kind, source: cut(source), count, oldestMs: Math.round(oldestMs), examples: some }
+  return {
+    kind,
+    source: cut(source),
+    count,
+    ...(isAmount(stopped) && { stopped }),
+    oldestMs: Math.round(oldestMs),
+    examples: some
+  }
 }
 
 /** If there are too many sources, those without leftovers are left out first. */

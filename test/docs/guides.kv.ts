@@ -182,7 +182,9 @@ longTest('the guides to production and backup lead to two secured peers, and res
   t.regex(await run([list!, declare!]), /Begin.*Done/s)
   const forgotten = xids.get('forgotten')!
   guide.words['--reason'] = '--reason'
-  await guide.run(`fastify-seata tx declare ${forgotten} --outcome rolled-back --reason test --confirm ${forgotten}`)
+  await guide.run(
+    `fastify-seata tx declare ${forgotten} --outcome rolled-back --reason test --confirm 'declare rolled-back ${forgotten}'`
+  )
   await guide.run(`${endHold} --yes`)
   await eventually(async () => (await guide.run(list!)).includes('No transaction'), 'phase two')
   t.deepEqual(undone, ['forgotten'])

@@ -105,7 +105,17 @@ async function endHold(site: Site): Promise<void> {
   for (let attempts = 20; attempts > 0; attempts--) {
     const list = await site.command('tx', 'list', '--stage', 'open', '--limit', '1000', '--json')
     for (const { xid } of list.startsWith('{') ? JSON.parse(list).items : [])
-      await site.command('tx', 'declare', xid, '--outcome', 'rolled-back', '--reason', 'a test', '--confirm', xid)
+      await site.command(
+        'tx',
+        'declare',
+        xid,
+        '--outcome',
+        'rolled-back',
+        '--reason',
+        'a test',
+        '--confirm',
+        `declare rolled-back ${xid}`
+      )
     if (!(await site.command('end-hold', '--reason', 'a test', '--yes')).includes('has ended')) continue
     // The shop's lasting transaction was among the declared ones. The shop reconnects first, on the simulated clock.
     await site.operator.sleep(3_000)

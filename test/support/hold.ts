@@ -27,6 +27,16 @@ export async function endHoldAt(at: string, outcome: 'committed' | 'rolled-back'
   const list = () => run('tx', 'list', '--stage', 'open', '--limit', '10000', '--json').then(JSON.parse, () => null)
   await eventually(async () => (await list())?.unavailable.length === 0, 'all leaders')
   for (const { xid } of (await list()).items)
-    await run('tx', 'declare', xid, '--outcome', outcome, '--reason', 'a test', '--confirm', xid)
+    await run(
+      'tx',
+      'declare',
+      xid,
+      '--outcome',
+      outcome,
+      '--reason',
+      'a test',
+      '--confirm',
+      `declare ${outcome} ${xid}`
+    )
   await run('end-hold', '--reason', 'a test', '--yes')
 }

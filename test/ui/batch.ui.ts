@@ -52,7 +52,7 @@ test.serial('rows are picked by hand, and a filter that is only typed blocks the
   t.deepEqual(await live(), [kept])
 })
 
-test.serial('Cancel stops a running batch, and shows what was done', async (t) => {
+test.serial('Escape and Cancel stop a running batch, and show what was done', async (t) => {
   const { url, client, live } = await startCoordinator(t)
   await Promise.all(Array.from({ length: 50 }, () => client.begin('order', 3_600_000)))
   const { page } = await open(t, `${url}#/transactions?name=order`)
@@ -61,11 +61,41 @@ test.serial('Cancel stops a running batch, and shows what was done', async (t) =
   await page.route('**/api/v1/act', (route) => cancelled.promise.then(() => route.continue()))
   await dialog.getByRole('button', { name: 'Roll back: 50' }).click()
   await dialog.getByText('Applied to 0 of 50 so far').waitFor()
+  for (let i = 0; i < 3; i++) await page.keyboard.press('Escape')
   await dialog.getByRole('button', { name: 'Cancel' }).click()
   cancelled.resolve()
   await dialog.getByText('Stopped. Applied to 16 of 50.').waitFor()
   const listed = await dialog.getByLabel('Left as they are: 34').locator('.mono').allTextContents()
   t.deepEqual(listed.sort(), (await live()).sort())
+  for (let i = 0; i < 3; i++) await page.keyboard.press('Escape')
+  await dialog.getByRole('button', { name: 'Close' }).click()
+  await page.getByRole('button', { name: 'Batch action' }).click()
+  await dialog.getByLabel('Action').waitFor()
+})
+
+test.serial('the confirmation counts what the button counts', async (t) => {
+  const { url, client, dirty, live } = await startCoordinator(t)
+  const { xid } = await client.begin('create-order', 3_600_000)
+  for (const row of [1, 2]) await dirty(`stock:${row}`)
+  const { page } = await open(t, `${url}#/transactions?name=order`)
+  const dialog = await preview(page, 'give-up')
+  await dialog.getByLabel('To confirm, type: give-up 2').fill('give-up 2')
+  await dialog.getByRole('button', { name: 'Give up: 2' }).click()
+  await dialog.getByText('Applied to 2.').waitFor()
+  t.deepEqual(await live(), [xid])
+})
+
+test.serial('Clear empties every filter that was only typed', async (t) => {
+  const { url } = await startCoordinator(t)
+  const { page } = await open(t, url)
+  for (const name of ['Transactions', 'Traces', 'Locks', 'Events']) {
+    await page.goto(`${url}#/${name.toLowerCase()}`)
+    await page.getByRole('heading', { name, level: 1 }).waitFor()
+    const field = page.locator('form.filter input').first()
+    await field.fill('typed')
+    await page.getByRole('link', { name: 'Clear' }).click()
+    t.is(await field.inputValue(), '', name)
+  }
 })
 
 test.serial('a tab takes along what was typed into the filter', async (t) => {

@@ -136,3 +136,15 @@ test.serial('other pages keep the focus too, when new data arrives', async (t) =
     t.true(await page.evaluate('document.activeElement.matches("main *")'), name)
   }
 })
+
+test.serial('a search goes on by itself when the server is back', async (t) => {
+  const { url, client } = await startCoordinator(t)
+  const { xid } = await client.begin('order-4711', 3_600_000)
+  const { page } = await open(t, url)
+  await page.route('**/api/**', (route) => route.abort())
+  await page.goto(`${url}#/search?q=order-4711`)
+  await page.getByText('The server is unreachable.').waitFor()
+  await page.unroute('**/api/**')
+  await page.getByRole('link', { name: xid }).waitFor()
+  t.is(await page.getByText('The server is unreachable.').count(), 0)
+})

@@ -59,7 +59,8 @@ for (const { name, contents, values } of sets.sort((a, b) => a.contents.writtenA
     for (const { xid, status } of contents.ended) t.is((await client.outcome(xid)).globalStatus, status, xid)
     await expectEnd(t, port, contents, counts, async ({ xid, isVetoed }, kind) => {
       t.regex((await client.commit(xid)).msg, /on hold/)
-      const declare = (outcome: string) => operate('tx', 'declare', xid, '--outcome', outcome, '--confirm', xid)
+      const declare = (outcome: string) =>
+        operate('tx', 'declare', xid, '--outcome', outcome, '--confirm', `declare ${outcome} ${xid}`)
       if (isVetoed) await t.throwsAsync(declare('committed'), { message: /cannot be committed/ })
       await declare(kind === 'commit' && !isVetoed ? 'committed' : 'rolled-back')
     })

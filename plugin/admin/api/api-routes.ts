@@ -4,7 +4,7 @@
 import type { FastifyInstance, FastifyReply, FastifySchema } from 'fastify'
 import { CLIENTS_PATH } from '../../../gateway/operations/clients.ts'
 import { CLIENTS, type ClientView, LOCKS, OVERVIEW, PAGE, RANKING } from '../../../gateway/operations/operations.ts'
-import type { TypeOf } from '../../../tc-core/base/json-schema.ts'
+import { type TypeOf, text } from '../../../tc-core/base/json-schema.ts'
 import type { Secret } from '../../../tc-core/base/secrets.ts'
 import {
   type Action,
@@ -21,6 +21,7 @@ import { about, needs } from '../../http/route-options.ts'
 import { Refused, useValidation } from '../../http/validation.ts'
 import type { Shutdown } from '../../system/shutdown.ts'
 import type { Operator } from '../actions/operator.ts'
+import { phraseForOne, unconfirmed } from '../actions/phrase.ts'
 import { bulkActionRoute } from './bulk-action.ts'
 import { type ClusterReport, reportCluster } from './cluster.ts'
 import { CLUSTER } from './cluster-view.ts'
@@ -118,19 +119,28 @@ function questions(scope: FastifyInstance, options: ApiOptions): void {
   scope.get(`${API}/cluster`, viewing(members), () => reportCluster(backend, key))
 }
 
+const PLAN_ANSWER = {
+  ...PLAN,
+  properties: { ...PLAN.properties, confirm: text('If a plan is dangerous: what has to be sent as `confirm`') }
+}
+export type PlanAnswer = ActionPlan & { readonly confirm?: string }
+
 function actions(scope: FastifyInstance, operations: Operator): void {
   const answers = (summary: string) => ({
-    ...about(summary, PLAN),
+    ...about(summary, PLAN_ANSWER),
     params: XID_PARAM,
-    response: { 200: PLAN, 409: { ...PLAN, description: 'The same with `refused`: nothing is done' } }
+    response: { 200: PLAN_ANSWER, 409: { ...PLAN_ANSWER, description: 'The same with `refused`: nothing is done' } }
   })
-  const answer = (reply: FastifyReply, plan: ActionPlan) => reply.code(plan.refused ? 409 : 200).send(plan)
+  const answer = (reply: FastifyReply, action: Omit<Action, 'xid'>, plan: ActionPlan) =>
+    reply
+      .code(plan.refused ? 409 : 200)
+      .send({ ...plan, ...(plan.dangerous && { confirm: phraseForOne(action, plan.xid) }) })
 
   const plan = { ...answers('Shows what an action would do, and changes nothing'), body: PLAN_BODY }
   scope.post<WithXid & { Body: Omit<Action, 'xid'> }>(
     `${API}/transactions/:xid/plan`,
     actionOptions(plan),
-    async ({ params: { xid }, body }, reply) => answer(reply, await operations.plan(actionOf(xid, body)))
+    async ({ params: { xid }, body }, reply) => answer(reply, body, await operations.plan(actionOf(xid, body)))
   )
 
   const act = { ...answers('Carries out an action'), body: ACT_BODY }
@@ -142,13 +152,14 @@ function actions(scope: FastifyInstance, operations: Operator): void {
       const { reason, by, confirm, ...rest } = request.body
       const action = actionOf(xid, rest)
       const actor = { by: actorOf(request, by), reason, from: addressOf(request) }
-      const objection = (plan: ActionPlan) => (confirm === xid || confirm === plan.xid ? null : UNCONFIRMED)
-      return answer(reply, await operations.request(action, actor, objection))
+      const objection = (plan: ActionPlan) =>
+        [xid, plan.xid].some((one) => confirm === phraseForOne(action, one))
+          ? null
+          : unconfirmed(phraseForOne(action, plan.xid))
+      return answer(reply, action, await operations.request(action, actor, objection))
     }
   )
 }
-
-const UNCONFIRMED = 'Data can become wrong. If you want this, send the XID as `confirm`.'
 
 /** Refuses fields that the action would ignore: a request to pause one branch must not pause the whole transaction. */
 function actionOf(xid: string, rest: Omit<Action, 'xid'>): Action {

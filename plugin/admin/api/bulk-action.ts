@@ -9,6 +9,8 @@ import { safeJson } from '../../../tc-core/base/one-line.ts'
 import { type ActionPlan, type Actor, SUMMARY, takesOutcome } from '../../../tc-core/operator/operator.ts'
 import { actorOf, addressOf } from '../../http/caller.ts'
 import { Refused } from '../../http/validation.ts'
+import { phraseForMany, unconfirmed } from '../actions/phrase.ts'
+import { cursorText, parseCursor } from './cursor.ts'
 import { actionOptions, MANY_BODY, MAX_AT_ONCE } from './inputs.ts'
 import { inOrder, type Selected, select } from './selection.ts'
 
@@ -39,7 +41,11 @@ const DRY_RUN = object(
       'Fragments that did not answer. Their transactions are not counted'
     )
   },
-  'With `dryRun`. Otherwise the answer has one line of JSON for each transaction, {"xid":…,"refused":null}, where `refused` is the reason if the action was not carried out'
+  'With `dryRun`. Otherwise the answer has one line of JSON for each transaction, {"xid":…,"refused":null}, where `refused` is the reason if the action was not carried out',
+  {
+    total: whole('With `inBatches`: how many fit the filter now, in all batches'),
+    next: text('With `inBatches`: the value of `after` for the next batch; missing if this is the last one')
+  }
 )
 export type DryRun = TypeOf<typeof DRY_RUN>
 
@@ -55,22 +61,23 @@ export function bulkActionRoute(scope: FastifyInstance, operations: Operations):
     isClosing = true
   })
   scope.post<{ Body: ManyRequest }>(MANY_PATH, actionOptions(schema), async (request, reply) => {
-    const { action, outcome, filter, xids, dryRun, expected, confirm, reason, by } = request.body
+    const { action, outcome, filter, xids, dryRun, inBatches, after, expected, confirm, reason, by } = request.body
     if (outcome && !takesOutcome(action))
       throw new Refused(400, `only mark, declare and skip have an outcome, not ${action}`)
     if (!dryRun && xids === undefined) throw new Refused(400, UNSEEN)
     if (!dryRun && reason === undefined) throw new Refused(400, "body must have required property 'reason'")
-    const { selected, unavailable } = await select(operations, filter, xids)
+    if (after !== undefined && !inBatches) throw new Refused(400, '`after` needs `inBatches`')
+    const asked = inBatches ? { after: after === undefined ? undefined : parseCursor(after) } : undefined
+    const { selected, unavailable, batch } = await select(operations, filter, xids, asked)
     if (expected !== undefined && expected !== selected.length)
       throw new Refused(409, `${selected.length} transactions are selected, not ${expected}: nothing was done`)
     const actionOn = (xid: string) => ({ action, xid, ...(outcome && { outcome }) })
     const plans: Planned[] = []
     for await (const plan of inOrder(selected, (one) => planned(one, (xid) => operations.plan(actionOn(xid)))))
       plans.push(plan)
-    const preview = previewOf(action, plans, unavailable)
-    if (dryRun) return preview
-    if (preview.confirm !== null && confirm !== preview.confirm)
-      throw new Refused(409, `Data can become wrong. If you want this, send "${preview.confirm}" as \`confirm\`.`)
+    const preview = previewOf(request.body, plans, unavailable)
+    if (dryRun) return { ...preview, total: batch?.total, ...(batch?.next && { next: cursorText(batch.next) }) }
+    if (preview.confirm !== null && confirm !== preview.confirm) throw new Refused(409, unconfirmed(preview.confirm))
     const actor: Actor = { by: actorOf(request, by), reason: reason!, from: addressOf(request) }
     const done = lines(plans, (xid) => operations.act(actionOn(xid), actor))
     return reply.type('application/x-ndjson').send(Readable.from(until(() => isClosing, done)))
@@ -88,7 +95,7 @@ async function planned(one: Selected, plan: (xid: string) => Promise<ActionPlan>
   return { ...one, refused: refused?.text ?? null, dangerous }
 }
 
-function previewOf(action: string, plans: readonly Planned[], unavailable: readonly number[]): DryRun {
+function previewOf(request: ManyRequest, plans: readonly Planned[], unavailable: readonly number[]): DryRun {
   const dangerous = plans.filter((plan) => plan.refused === null && plan.dangerous).length
   return {
     matches: plans.length,
@@ -96,7 +103,7 @@ function previewOf(action: string, plans: readonly Planned[], unavailable: reado
     items: plans.flatMap(({ transaction }) => transaction ?? []),
     refused: plans.flatMap(({ xid, refused }) => (refused === null ? [] : [{ xid, text: refused }])),
     dangerous,
-    confirm: dangerous > 0 ? `${action} ${plans.length}` : null,
+    confirm: dangerous > 0 ? phraseForMany(request, plans.length) : null,
     unavailable
   }
 }

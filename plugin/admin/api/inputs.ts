@@ -85,7 +85,9 @@ export const END_HOLD_BODY = object({ reason }, 'Why the hold ends', { by })
 export const ACT_BODY = object({ action, reason }, 'An action, and why', {
   ...planned,
   by,
-  confirm: text('The XID again. Needed if the plan is dangerous')
+  confirm: text(
+    'Needed if the plan is dangerous: the XID. For declare, and skip with an outcome: as in "declare committed XID"'
+  )
 })
 
 /**
@@ -114,9 +116,15 @@ export const MANY_BODY = object(
     }),
     outcome,
     dryRun: flag('Only list them', { default: false }),
+    inBatches: flag(
+      `For a dry run with a filter: if more than ${MAX_AT_ONCE} fit, list only so many, and do not refuse`
+    ),
+    after: text('With `inBatches`: `next` of the batch before'),
     expected: whole('Nothing is done unless this many are selected'),
     reason,
     by,
-    confirm: text('If the dry run has `confirm`: the action, a space, and the number of `xids`')
+    confirm: text(
+      'If the dry run has `confirm`: the action, the outcome of declare or skip, and the number of `xids`, with spaces between them'
+    )
   }
 )

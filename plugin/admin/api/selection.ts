@@ -2,6 +2,7 @@
 
 import type { Operations } from '../../../gateway/operations/operations.ts'
 import type { Cursor, TransactionFilter, TransactionSummary } from '../../../tc-core/operator/operator.ts'
+import { EXACT_PAGE } from '../../../tc-core/operator/operator-lists.ts'
 import { fragmentOf, namesXid } from '../../../tc-core/wire/xid.ts'
 import { Refused } from '../../http/validation.ts'
 import { LIVE_ONLY, whyFutile } from './futile-filter.ts'
@@ -18,38 +19,55 @@ export interface Selected {
   readonly refused: string | null
 }
 
+interface Batch {
+  readonly after?: Cursor | undefined
+}
+
 interface Selection {
   readonly selected: readonly Selected[]
   /** The fragments that did not answer. */
   readonly unavailable: readonly number[]
+  /** Only for a batch: how many fit in all, and where the next batch begins. */
+  readonly batch?: { readonly total: number; readonly next: Cursor | null }
 }
 
+/** @param batch selects only the MAX_AT_ONCE newest that fit the filter, after its cursor */
 export async function select(
   operations: Operations,
   filter: TransactionFilter | undefined,
-  xids: readonly string[] | undefined
+  xids: readonly string[] | undefined,
+  batch?: Batch
 ): Promise<Selection> {
   const futile = filter && whyFutile(filter, LIVE_ONLY, Date.now())
   if (futile) throw new Refused(400, futile)
   if (xids) return named(operations, xids, filter)
-  if (filter) return fitting(operations, filter)
+  if (filter) return fitting(operations, filter, batch)
   throw new Refused(400, 'body must have `filter` or `xids`')
 }
 
-/** Throws if there are more than MAX_AT_ONCE. */
-async function fitting(operations: Operations, filter: TransactionFilter): Promise<Selection> {
+/** Throws if there are more than MAX_AT_ONCE, unless a batch is asked for. */
+async function fitting(operations: Operations, filter: TransactionFilter, batch?: Batch): Promise<Selection> {
   const selected: Selected[] = []
   const unavailable = new Set<number>()
-  for (let after: Cursor | null | undefined; after !== null;) {
-    const page = await operations.transactions(filter, { limit: MAX_AT_ONCE, ended: false, ...(after && { after }) })
-    if (page.matches! > MAX_AT_ONCE)
-      throw new Refused(409, `${page.matches} transactions fit, and ${MAX_AT_ONCE} is the limit: use more filters`)
+  let after: Cursor | null | undefined = batch?.after
+  let total = 0
+  while (after !== null && selected.length < MAX_AT_ONCE) {
+    const limit = Math.min(EXACT_PAGE, MAX_AT_ONCE - selected.length)
+    const page = await operations.transactions(filter, { limit, ended: false, ...(after && { after }) })
+    total = page.matches!
+    if (total > MAX_AT_ONCE && !batch)
+      throw new Refused(
+        409,
+        `${total} transactions fit, and ${MAX_AT_ONCE} is the limit: use more filters, or ${BATCHES}`
+      )
     selected.push(...page.items.map(found))
     for (const fragment of page.unavailable) unavailable.add(fragment)
     after = page.next
   }
-  return { selected, unavailable: [...unavailable] }
+  return { selected, unavailable: [...unavailable], ...(batch && { batch: { total, next: after ?? null } }) }
 }
+
+const BATCHES = 'confirm them batch by batch, in the console or at the prompt of the command'
 
 const found = (transaction: TransactionSummary): Selected => ({ xid: transaction.xid, transaction, refused: null })
 

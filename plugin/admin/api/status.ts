@@ -9,7 +9,7 @@ import { mergedAlerts, type OpenAlerts } from '../../alerts/open-alerts.ts'
 import { about, needs } from '../../http/route-options.ts'
 import { useValidation } from '../../http/validation.ts'
 import { FULL_PERCENT } from '../../problems/rules.ts'
-import { isUnknown, mergeServices } from '../../problems/services.ts'
+import { isUnknown, listedServices } from '../../problems/services.ts'
 import { CLIENT_QUERY } from './inputs.ts'
 import { type ProcessStatus, RESOURCES, STATUS, STATUS_PATH, type Status } from './status-view.ts'
 
@@ -70,7 +70,7 @@ export function statusOf(items: readonly ProcessStatus[], unavailable: readonly 
   )
   const most = used.sort((a, b) => b.percent - a.percent)[0]!
   const level = most.percent >= FULL_PERCENT ? 'full' : most.percent >= TIGHT_PERCENT ? 'tight' : 'room'
-  const services = mergeServices(items.flatMap(({ services = [] }) => services))
+  const services = listedServices(items.flatMap(({ services = [] }) => services))
   return {
     services,
     unknownServices: services.filter(isUnknown).map(({ application }) => application),

@@ -29,7 +29,12 @@ export const EVENT = object(
     by: text('Who acted; empty if nobody did')
   },
   'Something that happened',
-  { reason: text('Why an operator has changed the cluster') }
+  {
+    reason: text('Why an operator has changed the cluster'),
+    outcome: oneOf(['committed', 'rolled-back'], 'For mark, declare and skip: how the transaction has ended'),
+    branch: text('For mark: the id of the only branch that was marked'),
+    row: text('For release: the row, as table:key')
+  }
 )
 export type RecentEvent = TypeOf<typeof EVENT>
 

@@ -1,12 +1,15 @@
 // `fastify-seata tx retry` and the other actions: says what will happen, asks, and does it.
-import type { Action, ActionName, ActionPlan, RowName } from '../../../tc-core/operator/operator.ts'
+import type { Action, ActionName, ActionPlan, RowName, TransactionSummary } from '../../../tc-core/operator/operator.ts'
+import { nameOf, phraseForOne } from '../../admin/actions/phrase.ts'
+import type { PlanAnswer } from '../../admin/api/api-routes.ts'
 import { invalid } from '../../system/invalid.ts'
 import { plain } from '../common/terminal.ts'
 import { actOnMany } from './act-on-many.ts'
 import type { Call } from './api-command.ts'
-import { actorOf, confirmation } from './confirmation.ts'
+import { actorOf, confirmation, finalText, isFinal } from './confirmation.ts'
 import { filterOf } from './filters.ts'
 import { planText } from './plan-text.ts'
+import { transactionTable } from './views.ts'
 
 type ActionDetails = Pick<Action, 'branch' | 'outcome' | 'row'>
 
@@ -29,18 +32,27 @@ export async function act(action: ActionName, call: Call): Promise<void> {
 async function actOnOne(details: ActionDetails & { action: ActionName }, call: Call): Promise<void> {
   const { client, terminal, values } = call
   const pathOf = (xid: string) => `/transactions/${encodeURIComponent(xid)}`
-  const plan = await client.post<ActionPlan>(`${pathOf(call.xid!)}/plan`, details)
+  const plan = await client.post<PlanAnswer>(`${pathOf(call.xid!)}/plan`, details)
   // The plan has the whole XID, even if only its number was given.
   const { xid } = plan
   if (plan.refused) throw new Error(plan.refused.text)
   if (values.json && values.dryRun) return terminal.print(JSON.stringify(plan))
-  if (!values.json) for (const line of planText(plan)) terminal.print(line)
+  if (!values.json) {
+    const lines = planText(plan)
+    if (isFinal(details.action)) {
+      const transaction = await client.get<TransactionSummary>(pathOf(xid))
+      lines.unshift(...transactionTable([transaction], Date.now(), Number.POSITIVE_INFINITY))
+      lines.push(finalText(details))
+    }
+    for (const line of lines) terminal.print(line)
+  }
   if (values.dryRun) return
-  await confirmation(call, plan.dangerous ? call.xid! : null)
-  const body = { ...details, ...(await actorOf(call)), ...(plan.dangerous && { confirm: xid }) }
+  await confirmation(call, plan.dangerous ? phraseForOne(details, call.xid!) : null)
+  // The plan of a 2.0.0 server names no phrase.
+  const body = { ...details, ...(await actorOf(call)), ...(plan.dangerous && { confirm: plan.confirm ?? xid }) }
   const done = await client.post<ActionPlan>(`${pathOf(xid)}/act`, body)
   if (done.refused) throw new Error(done.refused.text)
-  terminal.print(values.json ? JSON.stringify(done) : `Done: ${details.action} ${plain(xid)}`)
+  terminal.print(values.json ? JSON.stringify(done) : `Done: ${nameOf(details)} ${plain(xid)}`)
 }
 
 /** Returns the row to release. Unless the resource is given, it is looked up, because its id is too long to type. */

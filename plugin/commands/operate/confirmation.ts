@@ -1,4 +1,5 @@
 // What a command asks before it changes transactions: whether the operator is sure, and why.
+import type { Action, ActionName } from '../../../tc-core/operator/operator.ts'
 import { invalid } from '../../system/invalid.ts'
 import { agree, plain } from '../common/terminal.ts'
 import type { Call } from './api-command.ts'
@@ -11,7 +12,17 @@ export async function confirmation({ terminal, values }: Call, phrase: string | 
   if (phrase === null) return agree(terminal, values.yes)
   const given = values.confirm ?? (await terminal.ask?.(`Type ${plain(phrase)} to do this: `))
   if (given === undefined) throw invalid(`add --confirm '${phrase}' to do this without a question`)
-  if (given !== phrase) throw new Error('that is something else: nothing was done')
+  if (given === phrase) return
+  throw new Error(
+    `${values.confirm ? `--confirm is not '${plain(phrase)}'` : 'that is something else'}: nothing was done`
+  )
+}
+
+export const isFinal = (action: ActionName): boolean => action === 'declare' || action === 'skip'
+
+export function finalText({ outcome }: Pick<Action, 'outcome'>): string {
+  const what = outcome ? `The outcome will be: ${outcome.replace('-', ' ')}. ` : ''
+  return `${what}This is final. No command can change it afterwards, not even during the hold.`
 }
 
 export async function actorOf({ terminal, values }: Call): Promise<{ by: string; reason: string }> {

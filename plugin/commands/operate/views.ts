@@ -38,7 +38,7 @@ export function statusText(transaction: Marked & { readonly status: string }): s
 
 const DETAILS_LOST = 'A restart or failover has lost its times and calls. Its outcome is certain.'
 
-export function transactionTable(items: readonly TransactionSummary[], now: number): string[] {
+export function transactionTable(items: readonly TransactionSummary[], now: number, labelWidth = 60): string[] {
   const columns: Record<string, false | ((one: TransactionSummary) => string)> = {
     XID: ({ xid }) => plain(xid),
     STATUS: statusText,
@@ -48,7 +48,7 @@ export function transactionTable(items: readonly TransactionSummary[], now: numb
     NAME: ({ name }) => short(name, 40),
     // A Java server's transaction that a search has found only in a trace has no count.
     BRANCHES: ({ branches, server, match }) => (server && match && branches === 0 ? '' : String(branches)),
-    LABELS: items.some(({ labels }) => labels) && ((one) => short(labelsText(one), 60)),
+    LABELS: items.some(({ labels }) => labels) && ((one) => short(labelsText(one), labelWidth)),
     'FOUND IN': items.some(({ match }) => match) && (({ match }) => plain(`${match?.field} ${match?.text}`)),
     PROBLEM: ({ trouble, cause, server, ...marks }) =>
       short(trouble || markTexts(marks)[0] || cause?.reason || (server ? `shown only, at ${server}` : ''), 120)
@@ -234,6 +234,10 @@ export function inWords(one: RecentEvent): RecentEvent & { readonly what: string
   const { kind, event, text } = one
   const fragments = text && `${text.includes(',') ? 'fragments' : 'fragment'} ${text}`
   if (kind === 'store') return { ...one, what: 'new leader of' }
+  if (kind === 'action') {
+    const part = one.row ? `row ${one.row}` : one.branch && `branch ${one.branch}`
+    return { ...one, what: [kind, event, one.outcome ?? []].flat().join(' '), text: part ? `${part}: ${text}` : text }
+  }
   if (kind !== 'leader') return { ...one, what: `${kind} ${event}`, text: kind === 'table' ? fragments : text }
   return { ...one, what: event === 'leads' ? 'new leader' : 'no leader', text: fragments }
 }

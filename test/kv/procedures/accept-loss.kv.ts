@@ -42,7 +42,7 @@ test('a lost commit goes on, and an undecided transaction is on hold until it is
   t.regex((await next.begin()).msg, /on hold/)
   const command = async (...words: string[]) => (await runCommand([...words, '--at', url])).join()
   t.regex(await command('status'), /on hold after a loss of data.*1 undecided/)
-  await command('tx', 'skip', xid, '--outcome', 'committed', '--reason', 'paid', '--confirm', xid)
+  await command('tx', 'skip', xid, '--outcome', 'committed', '--reason', 'paid', '--confirm', `skip committed ${xid}`)
   await command('end-hold', '--reason', 'all is checked', '--yes')
   t.like(await next.commit(paid), { globalStatus: GlobalStatus.Committed })
   t.like(await next.register((await next.begin()).xid, 'db', BranchType.AT, 't:1,2'), { resultCode: 1 })

@@ -68,7 +68,17 @@ test('a restore undoes nothing by itself, and each order ends as an operator say
   const peers = await startPeers(restored!)
   const run = async (...words: string[]) => (await runCommand([...words, '--at', peers.all[0]!.url])).join('\n')
   const act = (action: string, order: Order, ...more: string[]) =>
-    run('tx', action, xids[order], ...more, '--reason', 'checked', '--yes', '--confirm', xids[order])
+    run(
+      'tx',
+      action,
+      xids[order],
+      ...more,
+      '--reason',
+      'checked',
+      '--yes',
+      '--confirm',
+      `${action} ${more[1]} ${xids[order]}`
+    )
   const endHold = () => run('end-hold', '--reason', 'all is checked', '--yes')
   await eventually(async () => JSON.stringify(await peers.get('/api/v1/clients')).includes('reserve'), 'the service')
   await t.throwsAsync(

@@ -4,7 +4,14 @@ import { KEEP_MS, ServiceReports } from '../../../gateway/clients/service-report
 import { type GatewayState, ServiceWatch, serviceFamilies } from '../../../plugin/alerts/service-watch.ts'
 import type { BranchKey } from '../../../plugin/client/xa/engine.ts'
 import { Recovery } from '../../../plugin/client/xa/recovery.ts'
-import { isUnknown, MAX_SERVICES, mergeServices, serviceProblems } from '../../../plugin/problems/services.ts'
+import { listOf } from '../../../plugin/problems/list.ts'
+import {
+  isUnknown,
+  listedServices,
+  MAX_SERVICES,
+  mergeServices,
+  serviceProblems
+} from '../../../plugin/problems/services.ts'
 import type { Heard } from '../../../tc-core/wire/leftovers.ts'
 import { MAX_LEFTOVERS, OVERDUE_MS, readReport, writeReport } from '../../../tc-core/wire/service-report.ts'
 import { silentLog } from '../../support/log.ts'
@@ -67,8 +74,25 @@ test('unknown is not zero, and no problem', (t) => {
 
 test('limit: services with leftovers stay in a list that is cut', (t) => {
   const many = Array.from({ length: MAX_SERVICES }, (_, i) => ({ ...shop(), application: `a${i}` }))
-  const merged = mergeServices([...many, shop(heard(1))])
+  const merged = listedServices([...many, shop(heard(1))])
   t.deepEqual([merged.length, merged[0]!.application], [MAX_SERVICES, 'shop'])
+})
+
+test('limit: metrics have all services, and a problem from a cut list says so', (t) => {
+  const many = Array.from({ length: MAX_SERVICES + 50 }, (_, i) => ({ ...shop(heard(1)), application: `a${i}` }))
+  t.is(serviceFamilies(() => mergeServices(many))[0]!.samples().length, many.length)
+  t.regex(listOf(serviceProblems(listedServices(many)))[0]!.title, /^At least 200 services have/)
+  t.regex(listOf(serviceProblems(listedServices(many.slice(51))))[0]!.title, /^199 services have/)
+})
+
+test('messages that wait for an operator are not said to be tried, or to be 0 min old', (t) => {
+  const problemOf = (stopped: number) => {
+    const [reported] = readReport(writeReport([heard(2, { stopped, oldestMs: 5_000 })]))!
+    return listOf(serviceProblems([shop({ ...reported!, heardMsAgo: 0 })]))[0]!
+  }
+  t.regex(problemOf(2).detail, /^at least 2, the oldest in .*; the service no longer tries 2 of them$/)
+  t.regex(problemOf(2).advice, /no longer tries/)
+  t.regex(problemOf(1).advice, /sends them by itself, except/)
 })
 
 test('a gateway keeps the last report of a service that has left, for a while, and hides passwords', (t) => {

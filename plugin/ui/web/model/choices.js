@@ -20,6 +20,9 @@ export const ON_HOLD = [...withOutcomes('declare'), { action: 'skip' }, ...withO
  */
 export const keyOf = ({ action, outcome }) => (outcome && action !== 'mark' ? `${action} ${outcome}` : action)
 
+/** Nothing takes these back, and nothing can check them. @param {string} [action] */
+export const isFinal = (action) => action === 'declare' || action === 'skip'
+
 /**
  * A row is released where it is listed, so that is no choice here.
  * @param {Pick<TransactionDetail, 'actions' | 'status'>} transaction

@@ -1,6 +1,7 @@
 // What happened in the cluster lately, and who acted.
 
-import { Name, Notice, Time, Trouble, Xid } from '../parts/basic.js'
+import { Name, Notice, Time, Trouble, withXids, Xid } from '../parts/basic.js'
+import { ClearLink } from '../parts/clear-link.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
 import { useData } from '../server/live.js'
@@ -13,7 +14,7 @@ import { named, t, visible } from '../texts/text.js'
  * The types of GET /api/v1/events. They repeat plugin/admin/events/event-log.ts, which would bring the types of the
  * whole server here.
  * @typedef {{ at: number, gateway: string, kind: string, event: string, subject: string, text: string,
- *   by: string, reason?: string }} RecentEvent
+ *   by: string, reason?: string, outcome?: string, branch?: string, row?: string }} RecentEvent
  * @typedef {{ items: readonly RecentEvent[], unavailable: readonly string[] }} Answer
  */
 
@@ -86,19 +87,22 @@ function toneOf({ event }) {
 }
 
 /** @param {RecentEvent} event */
-function titleOf({ kind, event }) {
-  return kind === 'action' ? named('action', event) : named('happened', `${kind}.${event}`, visible(event))
+function titleOf({ kind, event, outcome }) {
+  if (kind !== 'action') return named('happened', `${kind}.${event}`, visible(event))
+  return named('action', outcome ? `${event} ${outcome}` : event)
 }
 
 /** @param {RecentEvent} event */
 function subjectOf({ kind, subject }) {
-  if (kind === 'store' || kind === 'trouble') return fromServer(subject)
+  if (['store', 'trouble', 'action'].includes(kind)) return fromServer(subject)
   return kind === 'alert' ? named('alert', subject) : subject
 }
 
 /** @param {RecentEvent} event */
 function detailOf(event) {
-  return [factOf(event), visible(event.reason ?? '')].filter(Boolean).join(': ')
+  const { row, branch } = event
+  const part = row ? t('happened.row', { row: visible(row) }) : branch && t('happened.branch', { id: visible(branch) })
+  return [part, factOf(event), visible(event.reason ?? '')].filter(Boolean).join(': ')
 }
 
 /** @param {RecentEvent} event */
@@ -148,7 +152,7 @@ function columns() {
       label: t('column.subject'),
       kind: 'id',
       cell: (event) =>
-        ['action', 'transaction'].includes(event.kind)
+        ['action', 'transaction'].includes(event.kind) && event.event !== 'end-hold'
           ? html`<${Xid} xid=${event.subject} />`
           : html`<${Name} text=${subjectOf(event)} />`
     },
@@ -157,7 +161,7 @@ function columns() {
       key: 'text',
       label: t('column.detail'),
       kind: 'wide',
-      cell: (event) => html`<bdi class="whole">${detailOf(event)}</bdi>`
+      cell: (event) => html`<bdi class="whole">${withXids(detailOf(event))}</bdi>`
     }
   ]
 }
@@ -183,7 +187,7 @@ function Search({ query }) {
     </label>
     <div class="buttons">
       <button type="submit" class="main">${t('filter.apply')}</button>
-      <a class="button" href=${link('events')}>${t('filter.clear')}</a>
+      <${ClearLink} href=${link('events')} />
     </div>
   </form>`
 }

@@ -2,6 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { ActionDialog } from '../parts/action-dialog.js'
 import { Age, Incomplete, Name, Notice, Trouble, Xid } from '../parts/basic.js'
+import { ClearLink } from '../parts/clear-link.js'
 import { html } from '../parts/html.js'
 import { Table } from '../parts/table.js'
 import { Waiting } from '../parts/waiting.js'
@@ -152,7 +153,7 @@ function Search({ query }) {
     )}
     <div class="buttons">
       <button type="submit" class="main">${t('filter.apply')}</button>
-      <a class="button" href=${link('locks')}>${t('filter.clear')}</a>
+      <${ClearLink} href=${link('locks')} />
     </div>
   </form>`
 }

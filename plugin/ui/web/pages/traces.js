@@ -3,6 +3,7 @@
 import { END_MARKS, markOf } from '../model/marks.js'
 import { causeText, dotOf, exact, filtered, waterfallLink } from '../model/traces.js'
 import { Name, Notice, Time, Trouble } from '../parts/basic.js'
+import { ClearLink } from '../parts/clear-link.js'
 import { html } from '../parts/html.js'
 import { labelTexts } from '../parts/labels.js'
 import { ResourceMap } from '../parts/resource-map.js'
@@ -140,7 +141,7 @@ function Search({ query }) {
     ${field('xid', t('filter.xid'))}
     <div class="buttons">
       <button type="submit" class="main">${t('filter.apply')}</button>
-      <a class="button" href=${link('traces')}>${t('filter.clear')}</a>
+      <${ClearLink} href=${link('traces')} />
     </div>
   </form>`
 }

@@ -83,7 +83,7 @@ export function TransactionPage({ xid }) {
     <${Events} of=${data} />
     ${
       wanted !== null &&
-      html`<${ActionDialog} wanted=${wanted} onClose=${() => setWanted(null)} onDone=${() => finish(keyOf(wanted))} />`
+      html`<${ActionDialog} wanted=${wanted} labels=${data.labels} onClose=${() => setWanted(null)} onDone=${() => finish(keyOf(wanted))} />`
     }
   `
 }

@@ -1,13 +1,14 @@
 // The dialog for an action on a transaction. It shows the plan, asks who acts and why, and carries the action out.
 
 import { useEffect, useState } from 'preact/hooks'
-import { keyOf } from '../model/choices.js'
+import { isFinal, keyOf } from '../model/choices.js'
 import { isRollback, statusText } from '../model/sentences.js'
 import { post, transactionPath } from '../server/http.js'
 import { named, t, visible } from '../texts/text.js'
 import { Name, Notice } from './basic.js'
 import { Dialog } from './dialog.js'
 import { html, valueTo } from './html.js'
+import { Labels } from './labels.js'
 import { useName } from './use-name.js'
 import { useRequest } from './use-request.js'
 
@@ -28,22 +29,24 @@ function bodyOf({ xid: _, ...rest }) {
   return rest
 }
 
-/** @param {{ wanted: Wanted, onClose: () => void, onDone: (plan: ActionPlan) => void }} props */
-export function ActionDialog({ wanted, onClose, onDone }) {
-  const [plan, setPlan] = useState(/** @type {ActionPlan | null} */ (null))
+/** @param {{ wanted: Wanted, labels?: Record<string, string>, onClose: () => void,
+ *   onDone: (plan: ActionPlan) => void }} props */
+export function ActionDialog({ wanted, labels, onClose, onDone }) {
+  const [plan, setPlan] = useState(/** @type {(ActionPlan & { confirm?: string }) | null} */ (null))
   const { busy, error, ask, keepAsking } = useRequest()
   const { by, field, keep } = useName()
   const [reason, setReason] = useState('')
   const [typed, setTyped] = useState('')
   const path = transactionPath(wanted.xid)
   useEffect(() => keepAsking(() => post(`${path}/plan`, bodyOf(wanted), { good: [409] }), setPlan), [])
+  const phrase = plan?.confirm ?? wanted.xid
   const isReady =
     plan !== null &&
     plan.refused === null &&
     !busy &&
     by !== '' &&
     reason.trim() !== '' &&
-    (!plan.dangerous || typed.trim() === wanted.xid)
+    (!plan.dangerous || typed.trim() === phrase)
   const act = () =>
     isReady &&
     ask(async () => {
@@ -52,7 +55,7 @@ export function ActionDialog({ wanted, onClose, onDone }) {
         ...bodyOf(wanted),
         by,
         reason: reason.trim(),
-        ...(plan.dangerous && { confirm: wanted.xid })
+        ...(plan.dangerous && { confirm: phrase })
       }
       const done = /** @type {ActionPlan} */ (await post(`${path}/act`, body, { good: [409] }))
       if (done.refused) setPlan(done)
@@ -62,9 +65,11 @@ export function ActionDialog({ wanted, onClose, onDone }) {
     title=${named('action', keyOf(wanted))}
     onClose=${onClose}
     onSubmit=${act}
+    isBusy=${busy}
     buttons=${html`<button type="submit" class=${plan?.dangerous ? 'danger' : 'main'} disabled=${!isReady}>${named('action', keyOf(wanted))}</button>`}
   >
     <p>${named('about', wanted.action)}</p>
+    ${labels && html`<${Labels} of=${{ labels }} isPlain />`}
     ${error !== '' && html`<${Notice} tone="bad">${error}<//>`}
     ${plan === null && error === '' && html`<p class="quiet">${t('loading')}</p>`}
     ${plan !== null && html`<${Plan} plan=${plan} />`}
@@ -72,12 +77,13 @@ export function ActionDialog({ wanted, onClose, onDone }) {
       plan !== null &&
       plan.refused === null &&
       html`<div class="fields">
+        ${isFinal(wanted.action) && html`<${Notice} tone="warn">${t('act.final')}<//>`}
         ${field}
         <label class="field">${t('act.reason')} <input required maxlength="500" value=${reason} onInput=${valueTo(setReason)} /></label>
         ${
           plan.dangerous &&
           html`<label class="field">
-            <span>${t('act.confirm')} <code class="whole">${visible(wanted.xid)}</code></span>
+            <span>${t(phrase === wanted.xid ? 'act.confirm' : 'many.confirm')} <code class="whole">${visible(phrase)}</code></span>
             <input required class="mono" autocomplete="off" spellcheck=${false} value=${typed} onInput=${valueTo(setTyped)} />
           </label>`
         }

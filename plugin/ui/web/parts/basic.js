@@ -7,7 +7,7 @@ import { transactionLink } from '../state/route.js'
 import { now } from '../state/state.js'
 import { duration, fullTime, lasted, time } from '../texts/format.js'
 import { fromServer } from '../texts/server-text.js'
-import { t, visible } from '../texts/text.js'
+import { stopped, t, visible } from '../texts/text.js'
 import { html } from './html.js'
 
 /** @import { Stage, TransactionSummary } from '../../../../tc-core/operator/operator.ts' */
@@ -29,11 +29,13 @@ export function Xid({ xid, href = transactionLink(xid) }) {
 
 const XID = /([\w.-]+:\d{1,5}:-?\d{6,19})\b/
 
+/** A text in which XIDs are links. @param {string} text */
+export const withXids = (text) =>
+  text.split(XID).map((part, i) => (i % 2 === 1 ? html`<${Xid} xid=${part} />` : visible(part)))
+
 /** A sentence of the server; XIDs in it are links. @param {{ text: string }} props */
 export function Linked({ text }) {
-  return html`<bdi class="whole">${fromServer(text)
-    .split(XID)
-    .map((part, i) => (i % 2 === 1 ? html`<${Xid} xid=${part} />` : visible(part)))}</bdi>`
+  return html`<bdi class="whole">${withXids(fromServer(text))}</bdi>`
 }
 
 /**
@@ -134,7 +136,7 @@ export function Trouble({ of: { error, at, reload } }) {
   const message = visible(fromServer(error.message))
   // The server has refused the filter, and says why. Asking again would not help.
   if (error.code === 400) return html`<${Notice} tone="warn">${t('error.filter')} ${message}<//>`
-  const text = error.code === 0 ? t('error.offline') : t('error.server', { code: error.code, text: message })
+  const text = error.code === 0 ? t('error.offline') : stopped(t('error.server', { code: error.code, text: message }))
   return html`<${Notice} tone="bad">
     ${text} ${at > 0 && t('error.old', { time: time(at) })}
     <button type="button" class="small retry" onClick=${reload}>${t('again')}</button>

@@ -5,6 +5,7 @@ import uPlot from 'uplot'
 import { useData } from '../server/live.js'
 import { isSystemDark, theme } from '../state/state.js'
 import { time } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
 import { t, visible } from '../texts/text.js'
 import { Notice } from './basic.js'
 import { html } from './html.js'
@@ -41,7 +42,7 @@ export function Curves({ range }) {
     `${t(`curves.${key}`)}${(shown.at(-1)?.[key] ?? 0) >= LAST_BUCKET_MS ? ' ≥' : ''}`
   const silent = data?.unavailable ?? []
   return html`
-    ${error !== null && error.code !== 0 && html`<p class="quiet">${t('error.server', { code: error.code, text: visible(error.message) })}</p>`}
+    ${error !== null && error.code !== 0 && html`<p class="quiet">${t('error.server', { code: error.code, text: visible(fromServer(error.message)) })}</p>`}
     ${silent.length > 0 && html`<${Notice} tone="warn">${t('curves.incomplete', { gateways: silent.map(visible).join(', ') })}<//>`}
     <div class="curves">
       <${Chart}

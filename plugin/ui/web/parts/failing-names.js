@@ -3,6 +3,7 @@
 import { useData } from '../server/live.js'
 import { link } from '../state/route.js'
 import { count, duration } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
 import { rich, t, visible } from '../texts/text.js'
 import { Name } from './basic.js'
 import { html } from './html.js'
@@ -21,7 +22,7 @@ export function useFailingNames() {
 /** @param {{ of: import('../server/live.js').Live<Answer>, problems: readonly Problem[] }} props */
 export function FailingNames({ of: { data, error }, problems }) {
   // The page already says that the server is unreachable.
-  if (error) return error.code !== 0 && html`<${Uncounted} reasons=${[error.message]} />`
+  if (error) return error.code !== 0 && html`<${Uncounted} reasons=${[fromServer(error.message)]} />`
   if (!data) return null
   const more = data.matches - data.items.length
   const warned = problems.map(({ code, values }) => code === 'rollbacks' && Object(values).name)

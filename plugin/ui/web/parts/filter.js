@@ -6,6 +6,7 @@ import { STATUSES } from '../model/statuses.js'
 import { go, link, transactionLink } from '../state/route.js'
 import { toInput } from '../texts/format.js'
 import { named, t } from '../texts/text.js'
+import { ClearLink } from './clear-link.js'
 import { html } from './html.js'
 
 const TEXTS = /** @type {const} */ (['name', 'xid', 'application', 'row', 'resource', 'group'])
@@ -29,11 +30,6 @@ export function Filter({ query, onEdit }) {
     go(xid !== null && next.size === (isEnded ? 2 : 1) ? transactionLink(xid) : link('transactions', next))
   }
   const edit = (/** @type {any} */ event) => onEdit({ query, typed: typedQuery(event.currentTarget, isEnded) })
-  // Without a filter in the URL, the link leads nowhere, and would leave what was typed.
-  const clear = (/** @type {any} */ event) => {
-    event.target.closest('form').reset()
-    onEdit(null)
-  }
   const isMore = ['resource', 'group', 'from', 'to', 'olderThan', 'status', 'exact'].some((key) => query.has(key))
   return html`<form class="filter" role="search" aria-label=${t('filter')} onSubmit=${apply} onInput=${edit}>
     ${!isEnded && html`<${Choice} name="stage" value=${value('stage')} onChange=${apply} options=${STAGES.map((stage) => [stage, named('stage', stage)])} />`}
@@ -54,7 +50,7 @@ export function Filter({ query, onEdit }) {
     ${query.has('problem') && html`<label class="only"><input type="checkbox" name="problem" value=${value('problem')} checked onChange=${apply} /> ${t('filter.onlyProblem')}</label>`}
     <div class="buttons">
       <button type="submit" class="main">${t('filter.apply')}</button>
-      <a class="button" href=${link('transactions', { ended: isEnded ? 'true' : '' })} onClick=${clear}>${t('filter.clear')}</a>
+      <${ClearLink} href=${link('transactions', { ended: isEnded ? 'true' : '' })} onClear=${() => onEdit(null)} />
     </div>
   </form>`
 }

@@ -57,6 +57,7 @@ function EndDialog({ of: { since, decided }, onClose, onEnded }) {
     title=${t('action.end-hold')}
     onClose=${onClose}
     onSubmit=${end}
+    isBusy=${busy}
     buttons=${html`<button type="submit" class="danger" disabled=${!isReady}>${t('action.end-hold')}</button>`}
   >
     <p>${t('hold.about', { count: decided, number: count(decided) })}</p>

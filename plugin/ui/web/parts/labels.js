@@ -9,10 +9,13 @@ import { html } from './html.js'
 /** @param {Labelled} of */
 export const labelTexts = ({ labels = {} }) => Object.entries(labels).map(([name, value]) => `${name}=${value}`)
 
-/** @param {{ of: Labelled }} props */
-export function Labels({ of }) {
+/** @param {{ of: Labelled, isPlain?: boolean }} props isPlain: no links, because they would leave a dialog */
+export function Labels({ of, isPlain = false }) {
   return html`<span class="labels">
-    ${labelTexts(of).map((text) => html`<a key=${text} href=${searchLink(text)}><${Name} text=${text} whole /></a>`)}
+    ${labelTexts(of).map((text) => {
+      const name = html`<${Name} key=${text} text=${text} whole />`
+      return isPlain ? name : html`<a key=${text} href=${searchLink(text)}>${name}</a>`
+    })}
   </span>`
 }
 

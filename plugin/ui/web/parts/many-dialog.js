@@ -1,8 +1,8 @@
 // One action on several transactions: lists them first, then acts on exactly those, then says what was done.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { keyOf, ON_HOLD } from '../model/choices.js'
-import { carryOut, previewOf } from '../server/batch.js'
+import { isFinal, keyOf, ON_HOLD } from '../model/choices.js'
+import { carryOut, phraseFor, previewOf } from '../server/batch.js'
 import { count } from '../texts/format.js'
 import { named, t } from '../texts/text.js'
 import { Notice } from './basic.js'
@@ -27,6 +27,7 @@ const optionsOf = (/** @type {typeof USUAL} */ choices) =>
 /** The fields of the filter that are not texts. */
 const NUMBERS = ['from', 'to', 'olderThan']
 const FLAGS = ['exact', 'givenUp', 'unconfirmed']
+const FIRST = { after: /** @type {string | undefined} */ (undefined), before: 0, total: 0 }
 
 /**
  * Converts the filter in the URL to the form that the API needs.
@@ -55,23 +56,34 @@ export function ManyDialog({ selection, onClose }) {
   const { by, field, keep } = useName()
   const [reason, setReason] = useState('')
   const [typed, setTyped] = useState('')
+  /** Where this batch begins, how many the batches before it have listed, and how many fitted at first. */
+  const [place, setPlace] = useState(FIRST)
   const stop = () => running.current.abort()
   useEffect(() => stop, [])
-  const choose = (/** @type {string} */ chosen) => {
+  const choose = (/** @type {string} */ chosen, at = FIRST) => {
     stop()
     const { signal } = (running.current = new AbortController())
     setAction(chosen)
+    setPlace(at)
     setPreview(null)
     setLines(null)
     setTyped('')
     if (chosen === '') return
     ask(async () => {
-      const answer = await previewOf({ action: chosen, ...choiceOf(chosen), ...selection })
+      const answer = await previewOf({ action: chosen, ...choiceOf(chosen), ...selection }, at.after)
       if (!signal.aborted) setPreview(answer)
     })
   }
   const xids = preview === null ? [] : possibleIn(preview)
-  const confirm = preview?.confirm ?? null
+  const confirm = preview?.confirm ? phraseFor(preview.confirm, xids.length) : null
+  const total = place.total || (preview?.total ?? 0)
+  const listed = place.before + (preview?.matches ?? 0)
+  const numbers = { from: count(place.before + 1), to: count(listed), total: count(Math.max(total, listed)) }
+  const progress =
+    preview?.matches && (preview.next || place.after) ? html`<p><strong>${t('many.batch', numbers)}</strong></p>` : null
+  const next =
+    preview?.next &&
+    html`<button type="button" onClick=${() => choose(action, { after: preview.next, before: listed, total })}>${t('many.next')}</button>`
   const isReady = !busy && xids.length > 0 && by !== '' && reason.trim() !== '' && typed.trim() === (confirm ?? '')
   const act = () =>
     isReady &&
@@ -80,25 +92,27 @@ export function ManyDialog({ selection, onClose }) {
       setLines([])
       const tell = (/** @type {Line[]} */ more) => setLines((known) => [...(known ?? []), ...more])
       const batch = { action, ...choiceOf(action), ...selection, xids, by, reason: reason.trim() }
-      return carryOut(batch, { isConfirmed: confirm !== null, stop: running.current.signal, tell })
+      return carryOut(batch, { confirmed: confirm, stop: running.current.signal, tell })
     }, true)
-  const again = html`<button type="button" onClick=${() => choose(action)}>${t('many.again')}</button>`
+  const again = html`<button type="button" onClick=${() => choose(action, place)}>${t('many.again')}</button>`
   if (preview !== null && lines !== null) {
     const isComplete = lines.length === xids.length && lines.every(({ refused }) => refused === null)
     return html`<${Dialog}
       title=${named('action', action)}
       onClose=${busy ? stop : () => onClose(true)}
+      onEscape=${isComplete && !busy ? undefined : stop}
       close=${t(busy ? 'cancel' : 'close')}
-      buttons=${!busy && !isComplete && again}
+      buttons=${!busy && html`${!isComplete && again}${lines.length === xids.length && next}`}
     >
+      ${progress}
       <${Result} of=${preview} lines=${lines} isRunning=${busy} error=${error} />
     <//>`
   }
   return html`<${Dialog}
     title=${t('many')}
-    onClose=${() => onClose(false)}
+    onClose=${() => onClose(place !== FIRST)}
     onSubmit=${act}
-    buttons=${html`${action !== '' && !busy && xids.length === 0 && again}
+    buttons=${html`${action !== '' && !busy && xids.length === 0 && html`${again}${next}`}
       <button type="submit" class=${confirm ? 'danger' : 'main'} disabled=${!isReady}>
         ${action === '' ? t('many.act') : `${named('action', action)}: ${count(xids.length)}`}
       </button>`}
@@ -118,7 +132,9 @@ export function ManyDialog({ selection, onClose }) {
     ${
       preview !== null &&
       html`
+        ${progress}
         <${Preview} of=${preview} />
+        ${isFinal(choiceOf(action)?.action) && html`<${Notice} tone="warn">${t('act.final')}<//>`}
         ${field}
         <label class="field">${t('act.reason')} <input required maxlength="500" value=${reason} onInput=${valueTo(setReason)} /></label>
         ${

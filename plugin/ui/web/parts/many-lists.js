@@ -4,12 +4,13 @@ import { fromServer } from '../texts/server-text.js'
 import { named, t, visible } from '../texts/text.js'
 import { Incomplete, Name, Notice, Status } from './basic.js'
 import { html } from './html.js'
+import { Labels } from './labels.js'
 
 /**
  * @import { TransactionSummary } from '../../../../tc-core/operator/operator.ts'
  * @import { Line } from '../server/batch.js'
  * @typedef {{ matches: number, xids: string[], items: TransactionSummary[], refused: { xid: string, text: string }[],
- *   dangerous: number, confirm: string | null, unavailable: number[] }} DryRun
+ *   dangerous: number, confirm: string | null, unavailable: number[], total?: number, next?: string }} DryRun
  */
 
 /** The transactions on which the action is possible. @param {DryRun} preview */
@@ -88,6 +89,7 @@ function Listed({ title, of, isOpen = false }) {
         ({ xid, text, transaction }) => html`<li key=${xid}>
           <span class="mono whole">${visible(xid)}</span>
           ${transaction && html`<${Status} of=${transaction} /> <${Name} text=${`${transaction.name} (${transaction.application})`} whole />`}
+          ${transaction?.labels && html`<${Labels} of=${transaction} isPlain />`}
           ${text && html`<bdi class="quiet whole">${visible(fromServer(text))}</bdi>`}
         </li>`
       )}

@@ -41,6 +41,7 @@ export function MemberDialog({ wanted: { node, action }, members, onClose, onDon
     title=${`${t(`node.${action}`)}: ${visible(node.name)}`}
     onClose=${onClose}
     onSubmit=${act}
+    isBusy=${busy}
     buttons=${html`<button type="submit" class=${action === 'leave' ? 'danger' : 'main'} disabled=${!isReady}>${t(`node.${action}`)}</button>`}
   >
     <p>${t(`node.${action}.about`)}</p>

@@ -3,7 +3,7 @@ import { useData } from '../server/live.js'
 import { link, transactionLink } from '../state/route.js'
 import { wordsOf } from '../texts/problem-text.js'
 import { t, visible } from '../texts/text.js'
-import { Age, Xid } from './basic.js'
+import { Age, withXids, Xid } from './basic.js'
 import { html } from './html.js'
 
 /** @import { Problem } from '../../../problems/list.ts' */
@@ -25,7 +25,7 @@ export function Problems({ of, until }) {
         const href = linkOf(problem)
         return html`<li key=${`${code} ${i}`} class=${severity === 'critical' ? 'bad' : 'warn'}>
           ${since && html`<span class="since small-text">${t('problem.alert')} <${Age} at=${since} until=${until} /></span>`}
-          ${href === null ? html`<strong>${visible(title)}</strong>` : html`<a href=${href}>${visible(title)}</a>`} <bdi>${visible(detail)}</bdi>
+          ${href === null ? html`<strong>${visible(title)}</strong>` : html`<a href=${href}>${visible(title)}</a>`} <bdi>${withXids(detail)}</bdi>
           ${href === null && subjects.map((xid) => html` <${Xid} key=${xid} xid=${xid} />`)}
           <div class="small-text">${withCode(visible(advice))}</div>
         </li>`

@@ -1,6 +1,7 @@
 // The rows and the transactions that block others most.
 import { link } from '../state/route.js'
 import { atLeast, count } from '../texts/format.js'
+import { fromServer } from '../texts/server-text.js'
 import { rich, t, visible } from '../texts/text.js'
 import { Age, Name, Status, Xid } from './basic.js'
 import { html } from './html.js'
@@ -20,7 +21,7 @@ const MAX_SHOWN = 5
  * @param {{ of: import('../server/live.js').Live<Answer>, span: string }} props span: the time that it covers, in words
  */
 export function Ranking({ of: { data, error }, span }) {
-  const missing = error?.code ? [error.message] : (data?.reasons ?? [])
+  const missing = error?.code ? [fromServer(error.message)] : (data?.reasons ?? [])
   return html`<section>
     <h2>${t('ranking')} <span class="quiet">${data && t('ranking.total', { count: data.refusals, number: count(data.refusals), span })}</span></h2>
     ${missing.length > 0 && html`<p class="quiet">${t('ranking.incomplete')} ${visible(missing.join('; '))}</p>`}

@@ -1,6 +1,7 @@
 // Requests that a dialog makes for the user: whether one is under way, and what went wrong.
 import { useState } from 'preact/hooks'
 import { Failure } from '../server/http.js'
+import { fromServer } from '../texts/server-text.js'
 import { t, visible } from '../texts/text.js'
 
 /**
@@ -15,7 +16,7 @@ const NO_ANSWER = [0, 502, 504]
 function textOf(problem, isChange) {
   const code = problem instanceof Failure ? problem.code : 0
   if (NO_ANSWER.includes(code) && isChange) return t('act.unsure')
-  return code === 0 ? t('error.offline') : visible(/** @type {Failure} */ (problem).message)
+  return code === 0 ? t('error.offline') : visible(fromServer(/** @type {Failure} */ (problem).message))
 }
 
 /**

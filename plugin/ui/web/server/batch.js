@@ -12,18 +12,33 @@ const STEP = 16
 /** The timeout of one request, whose actions may each wait for a new leader (ms). */
 const STEP_MS = 60_000
 
-/** @param {Batch} batch */
-export const previewOf = (batch) => post('api/v1/act', { ...batch, dryRun: true })
+/**
+ * @param {Batch} batch
+ * @param {string} [after] `next` of the preview before
+ */
+export const previewOf = (batch, after) =>
+  post(
+    'api/v1/act',
+    { ...batch, dryRun: true, ...(batch.filter && { inBatches: true, after }) },
+    { timeoutMs: STEP_MS }
+  )
+
+/**
+ * The phrase of a preview, for another number of transactions.
+ * @param {string} confirm
+ * @param {number} count
+ */
+export const phraseFor = (confirm, count) => confirm.replace(/\d+$/, String(count))
 
 /**
  * @param {Batch & { xids: readonly string[], by: string, reason: string }} batch
- * @param {{ isConfirmed: boolean, stop: AbortSignal, tell: (lines: Line[]) => void }} options isConfirmed: the user
- * has accepted that data can become wrong. tell: gets the results of each request
+ * @param {{ confirmed: string | null, stop: AbortSignal, tell: (lines: Line[]) => void }} options confirmed: the phrase
+ * with which the user has accepted that data can become wrong. tell: gets the results of each request
  */
-export async function carryOut(batch, { isConfirmed, stop, tell }) {
+export async function carryOut(batch, { confirmed, stop, tell }) {
   for (let i = 0; i < batch.xids.length && !stop.aborted; i += STEP) {
     const xids = batch.xids.slice(i, i + STEP)
-    const confirm = isConfirmed && { confirm: `${batch.action} ${xids.length}` }
+    const confirm = confirmed !== null && { confirm: phraseFor(confirmed, xids.length) }
     tell(linesOf(await post('api/v1/act', { ...batch, xids, ...confirm }, { timeoutMs: STEP_MS })))
   }
 }

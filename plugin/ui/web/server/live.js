@@ -87,15 +87,25 @@ export function useData(path, { every = 5_000, skips, hold, event, stream = '' }
       document.removeEventListener('visibilitychange', update)
     }
   }, [read, every])
-  // A failure is checked soon, whatever else delays the reads, so that its notice does not outlast it.
-  useEffect(() => {
-    if (state.error === null || (state.error.code >= 400 && state.error.code < 500)) return undefined
-    const timer = setTimeout(() => document.hidden || running.current || read(), AGAIN_MS)
-    return () => clearTimeout(timer)
-  }, [state.error, read])
+  useRetry(state.error, () => running.current || read())
   const busy = state.path !== path
   const until = isStreamed.current && state.error === null ? undefined : state.at
   return { ...state, ...(busy && { error: null }), until, busy, reload: read }
+}
+
+/**
+ * Tries again soon after a failure that may pass, so that its notice does not outlast it.
+ * @param {Failure | null} error
+ * @param {() => unknown} again
+ */
+export function useRetry(error, again) {
+  const newest = useRef(again)
+  newest.current = again
+  useEffect(() => {
+    if (error === null || (error.code >= 400 && error.code < 500)) return undefined
+    const timer = setInterval(() => document.hidden || newest.current(), AGAIN_MS)
+    return () => clearInterval(timer)
+  }, [error])
 }
 
 /**

@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { kept } from '../state/place.js'
 import { isNamed } from './found.js'
 import { Failure, get } from './http.js'
+import { useRetry } from './live.js'
 
 /**
  * @import { PAGE } from '../../../../gateway/operations/operations.ts'
@@ -61,6 +62,7 @@ export function useSearch(text) {
     if (data === null) goOn()
     return () => running.current?.abort()
   }, [])
+  useRetry(error, goOn)
   return { data, error, busy, goOn }
 }
 

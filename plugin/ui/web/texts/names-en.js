@@ -153,6 +153,8 @@ export const names = {
   'action.mark': 'Mark as repaired',
   'action.give-up': 'Give up',
   'action.release': 'Release lock',
+  'action.mark committed': 'Mark as repaired: committed',
+  'action.mark rolled-back': 'Mark as repaired: rolled back',
   'action.declare': 'Declare',
   'action.declare committed': 'Declare committed',
   'action.declare rolled-back': 'Declare rolled back',

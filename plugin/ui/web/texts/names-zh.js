@@ -154,6 +154,8 @@ export const names = {
   'action.mark': '标记为已修复',
   'action.give-up': '放弃',
   'action.release': '释放此行',
+  'action.mark committed': '标记为已修复：已提交',
+  'action.mark rolled-back': '标记为已修复：已回滚',
   'action.declare': '声明结果',
   'action.declare committed': '声明已提交',
   'action.declare rolled-back': '声明已回滚',

@@ -6,6 +6,8 @@ import { fromServer, listFromServer } from './server-text.js'
 import { named, t } from './text.js'
 
 const MAX_SUBJECTS = 3
+/** There is only one of each, and the name of the problem already says it. */
+const SOLE = ['coordinator', 'store']
 
 /**
  * @param {import('../../../problems/list.ts').Problem} problem
@@ -19,16 +21,26 @@ export function wordsOf(problem) {
   const names = /** @type {(keyof typeof ADVICE_ZH)[]} */ (String(values?.advice).split(' '))
   const unnamed = count - Math.min(subjects.length, MAX_SUBJECTS)
   const more = unnamed > 0 ? ` ${t('problem.more', { number: atLeast(unnamed, hasMore) })}` : ''
+  const about = `${listFromServer(subjects.slice(0, MAX_SUBJECTS))}${more}`
   const place = values?.countedAt ? t('problem.countedAt', values) : ''
   return {
-    title: `${named('alert', code)}：${listFromServer(subjects.slice(0, MAX_SUBJECTS))}${more}`,
-    detail: values
-      ? detail.replace(/\{(\w+)\}/g, (_, name) => textOf(name, String(values[name] ?? ''))) + place
-      : problem.detail,
+    title: SOLE.includes(subjects.join()) ? named('alert', code) : `${named('alert', code)}：${about}`,
+    detail: values ? filled(detail, values) + place : problem.detail,
     advice: names.every((name) => Object.hasOwn(ADVICE_ZH, name))
       ? names.map((name) => ADVICE_ZH[name]).join('')
       : advice
   }
+}
+
+/**
+ * A part in square brackets is left out if its value is missing, empty or zero.
+ * @param {string} template
+ * @param {Record<string, unknown>} values
+ */
+function filled(template, values) {
+  return template
+    .replace(/\[([^\]]*\{(\w+)\}[^\]]*)\]/g, (_, part, name) => (values[name] ? part : ''))
+    .replace(/\{(\w+)\}/g, (_, name) => textOf(name, String(values[name] ?? '')))
 }
 
 /**

@@ -5,6 +5,9 @@ const MORE_CLIENTS =
 const REPLIES =
   '存储或它前面的代理很可能没有按顺序应答。失败的写入可能被当成成功，事务的决定可能丢失。请运行 `fastify-seata kv-check`，并去掉代理或改用安全的存储。'
 
+const LEFTOVERS =
+  '至少 {count} 个，最早的位于 {source}[，已存在至少 {minutes} 分钟]，例如 {examples}[；其中 {stopped} 个已停止重试][；最近一次报告在 {silent} 秒前]'
+
 /** @type {Record<import('../../../problems/kinds.ts').Kind, [string, string]>} */
 export const PROBLEMS_ZH = {
   'store-replies': ['{reason}', REPLIES],
@@ -25,20 +28,20 @@ export const PROBLEMS_ZH = {
     '回滚可能撤销已提交的修改。请为该数据库的所有连接池设置相同的 resourceId。如果其中一个是由转储生成的副本，请按值班手册为副本设置新的 ID。'
   ],
   'old-branches': [
-    '至少 {count} 个，最早的位于 {source}，已存在至少 {minutes} 分钟，例如 {examples}',
-    '它们在服务的数据库中一直锁定着行。`tx show XID` 会给出结果，服务的日志中有用于结束各分支的 SQL。'
+    LEFTOVERS,
+    '它们在服务的数据库中一直锁定着行，服务的日志中有用于结束各分支的 SQL。`tx show XID` 会给出结果，除非协调者不知道该事务，例如恢复备份之后。这时请在其他服务的 tcc_fence_log（status 为 2 即证明已提交）或业务数据中查找该 XID：见 docs/guides/operate/on-call.md 的“Writers hang”。'
   ],
   'unsent-messages': [
-    '至少 {count} 个，最早的位于 {source}，已存在至少 {minutes} 分钟，例如 {examples}',
-    '它们的事务已经提交，服务会继续重试。请排除错误中指出的原因。如果是 NeedsOperator，请在服务中调用 retry()。'
+    LEFTOVERS,
+    '它们的事务已经提交。请排除错误中指出的原因，之后服务会自行发送。处理函数抛出了 NeedsOperator 的消息除外，请在服务中为它们调用 retry()。'
   ],
   transactions: [
     '{application} 的 {name}，状态：{status}。{reason}',
     '二阶段未能成功，行可能一直被锁定。事务页面会说明原因和处理方法。'
   ],
   hold: [
-    '未结束的事务：{undecided} 个未决，{decided} 个已决，{paused} 个已暂停。备份之后或在丢失的记录中注册的分支无从得知，也不会执行二阶段。备份时间：{since}。',
-    '请从各服务查明每个未决事务的结果，并用 `tx declare` 声明。二阶段已执行过的用 `tx skip`，暂时无法确定的用 `tx pause`。按 docs/guides/operate/backup.md 手工完成未知的分支，然后运行 `fastify-seata end-hold`。'
+    '未结束的事务：{undecided} 个未决，{decided} 个已决，{paused} 个已暂停。备份之后或在丢失的记录中注册的分支无从得知，也不会执行二阶段。[备份时间：{since}。]',
+    '请从各服务查明每个未决事务的结果，并用 `tx declare` 声明，声明后不可更改。二阶段已执行过的用 `tx skip`，暂时无法确定的用 `tx pause`。按 docs/guides/operate/backup.md 手工完成未知的分支，然后运行 `fastify-seata end-hold`。'
   ],
   overdue: ['分片 {fragment} 的主节点没有处理它。', '请查看该主节点的日志。也可以手动回滚该事务。'],
   clocks: [
@@ -180,5 +183,7 @@ export const ADVICE_ZH = {
   tls: 'Seata 的 Java 和 Go 客户端需要 TLS 隧道。请为服务配置隧道（验证客户端时还需要证书），或把 tlsClients 设为 optional。',
   'database-locks':
     '这些锁在数据库中，协调器不会列出。请找出持有锁的会话或已准备的事务：PostgreSQL 查看 pg_stat_activity 和 pg_prepared_xacts，MySQL 使用 sys.innodb_lock_waits 和 XA RECOVER。如果许多事务争用同一行，请用 loadControl 选项让它们排队。',
+  'stopped-messages':
+    '它们的事务已经提交，但处理函数抛出了 NeedsOperator，因此服务不再重试。请排除错误中指出的原因，然后在服务中调用 retry()。',
   'java-rows': '服务的日志会指出是哪些行。请缩短持有这些行的事务，或使用 loadControl 选项。'
 }

@@ -64,3 +64,6 @@ const SHORT = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 export function visible(text) {
   return text.replace(HIDDEN, (sign) => SHORT[sign] ?? `\\u${sign.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
+
+/** Ends a text with a full stop, unless it has one. @param {string} text */
+export const stopped = (text) => (/[.。!?！？]$/.test(text) ? text : `${text}${language.value === 'zh' ? '。' : '.'}`)
