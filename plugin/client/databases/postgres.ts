@@ -19,7 +19,6 @@ export interface PgWire extends EventEmitter {
 interface PgClient extends EventEmitter {
   readonly connection?: PgWire
   query(query: string | object): Promise<{ rows: unknown[][]; rowCount: number | null }>
-  escapeLiteral(text: string): string
   release(destroy?: boolean): void
 }
 
@@ -117,6 +116,12 @@ function explainLostTransaction(cause: { code?: string }): never {
   )
 }
 
+/** A text with several statements cannot have parameters. The native client has no `escapeLiteral`. */
+function withLiterals({ sql, values }: Statement): string {
+  let number = 0
+  return sql.replaceAll('?', () => `E'${String(values[number++]).replace(/['\\]/g, '$&$&')}'`)
+}
+
 function connectionOf(client: PgClient): Connection {
   // Without a listener, a connection that breaks while it is in use ends the process. The next query reports the error.
   client.on('error', ignore)
@@ -137,11 +142,6 @@ function connectionOf(client: PgClient): Connection {
         if (error.severity === 'FATAL') release(true)
         throw error
       })
-  }
-  /** A text with several statements cannot have parameters. */
-  function withLiterals({ sql, values }: Statement): string {
-    let number = 0
-    return sql.replaceAll('?', () => client.escapeLiteral(String(values[number++])))
   }
   return {
     client,

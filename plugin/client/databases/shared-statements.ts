@@ -45,7 +45,7 @@ export class SharedStatements implements Queries {
   }
 
   /**
-   * For `INSERT … VALUES (…)`, and for `UPDATE … WHERE …` of one row by its key.
+   * For `INSERT … VALUES (…)`, and for `UPDATE … WHERE key = ? …` of one row.
    * @param before such a statement that commits together with this one. Only for PostgreSQL
    */
   change(sql: string, values: Values = [], before?: Statement): Promise<number> {
@@ -109,8 +109,12 @@ function sharedSql(texts: readonly string[], sample: Values): string {
     sql
       .replaceAll('?', () => `given.v${count++}`)
       .replace(/^(INSERT .*) VALUES \((.*)\)$/, '$1 SELECT $2 FROM given')
-      .replace(/^(UPDATE .*?) WHERE /, '$1 FROM given WHERE ')
-      .replace(/^SELECT (.*?) FROM /, 'SELECT given.n, $1 FROM given, ')
+      // A plain join reads the whole table if its statistics are old, or if it is behind a view with a barrier.
+      .replace(
+        /^(UPDATE .*?) WHERE (\w+) = (\S+)/,
+        '$1 FROM given WHERE $2 = ANY(ARRAY(SELECT $3 FROM given)) AND $2 = $3'
+      )
+      .replace(/^SELECT .*/, 'SELECT given.n, found.* FROM given, LATERAL ($& OFFSET 0) AS found')
   )
   const last = parts
     .pop()!

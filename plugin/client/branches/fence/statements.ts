@@ -34,7 +34,8 @@ export function statementsOf(dialect: Dialect, table: string) {
     insert,
     insertIfAbsent: `${insert} ${isMysql ? 'ON DUPLICATE KEY UPDATE status = status' : 'ON CONFLICT DO NOTHING'}`,
     insertLeased: insertAt(leaseEnd),
-    lease: `${renew} AND ${isFree}`,
+    /** `IS TRUE` keeps the planner from the index of gmt_modified. */
+    lease: `${renew} AND (${isFree}) IS TRUE`,
     renew,
     /**
      * Cuts a lease that ends too late, because it was written while the clock was ahead. Its handler may still be

@@ -2,6 +2,7 @@
 import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import pg from 'pg'
+import { statementsOf } from '../../../../plugin/client/branches/fence/statements.ts'
 import type { Queries } from '../../../../plugin/client/databases/database.ts'
 import { databaseOf } from '../../../../plugin/client/databases/databases.ts'
 import { MAX_SHARED } from '../../../../plugin/client/databases/shared-statements.ts'
@@ -100,6 +101,48 @@ postgresTest('two statements that commit together are shared, and fail, as a pai
   t.deepEqual(await Promise.all(['px', 'xq', 'tu'].map(pair)), ['23505', '23505', 1])
   t.deepEqual([`${await rows('a')}`, `${await rows('b')}`], ['p,1,r,1,t,1', 'q,2,s,2,u,2'])
 })
+
+postgresTest(
+  'shared statements read only their own rows, behind a view and with old statistics',
+  async (t, database) => {
+    const { pool, shared } = await open(t, database, 1)
+    const fill = "INSERT INTO tcc_fence_log SELECT i, i, 'a', 1, now(), now() FROM generate_series(1, 20000) AS i"
+    await database.sql(`ALTER TABLE seata.tcc_fence_log SET (autovacuum_enabled = off); ${fill}`)
+    for (const sql of ['DELETE FROM tcc_fence_log', 'VACUUM (ANALYZE, TRUNCATE off) seata.tcc_fence_log', fill])
+      await database.sql(sql)
+    const { prepared, update, lease } = statementsOf('postgres', 'public.tcc_fence_log')
+    const ids = Array.from({ length: 50 }, (_, i) => `${i + 1}`)
+    // The counts of the open transaction are exact at once.
+    await pool.query('BEGIN')
+    for (const id of [ids.slice(0, 2), ids.slice(2)]) {
+      await Promise.all(id.map((one) => shared.query(prepared, [one])))
+      await Promise.all(id.map((one) => shared.change(lease, [one, one, 1])))
+      await Promise.all(id.map((one) => shared.change(update, [2, one, one, 1])))
+    }
+    const { rows } = await pool.query(
+      "SELECT SUM(pg_stat_get_xact_tuples_returned(oid))::int AS read FROM pg_class WHERE relname LIKE 'tcc_fence_log%'"
+    )
+    await pool.query('COMMIT')
+    t.true(rows[0].read >= 3 * ids.length && rows[0].read < 10 * ids.length, `${rows[0].read} rows were read`)
+  }
+)
+
+postgresTest(
+  'the first statement of a transaction keeps odd texts, also with the native client',
+  async (t, database) => {
+    const { pool, own, rows } = await open(t, database, 1)
+    pool.on('connect', (client: any) => (client.escapeLiteral = undefined))
+    const ids = ["'?$&", "\\'); --", 'é😀\\']
+    for (const [i, id] of ids.entries()) {
+      await own.query(`SET standard_conforming_strings = ${i % 2}`)
+      await own.transaction(async () => {}, { sql: insert('a'), values: [id, i] })
+    }
+    t.deepEqual(
+      (await rows('a')).sort((a, b) => Number(a[1]) - Number(b[1])),
+      ids.map((id, i) => [id, i])
+    )
+  }
+)
 
 databaseTest('generated statements get the same results, shared or alone', async (t, database) => {
   const { own, shared, rows } = await open(t, database)
