@@ -28,7 +28,7 @@ export interface TestCoordinator extends AsyncDisposable {
   timeOut(xid?: string): Promise<void>
   /** The next client of this application that gets a call of phase two dies before it handles that call. */
   crashBeforePhaseTwo(applicationId: string): void
-  /** Lets `ms` pass for the stored messages. Call `settled()` to wait for those that become due. */
+  /** Lets `ms` pass for the committed messages. Call `settled()` to wait for those that become due. */
   advance(ms: number): Promise<void>
   /** Closes all clients, finishes their prepared branches, and deletes their unsent messages. */
   close(): Promise<void>
@@ -90,6 +90,8 @@ export async function testCoordinator(options: TestCoordinatorOptions = {}): Pro
     },
     async advance(ms) {
       if (!Number.isSafeInteger(ms) || ms < 0) throw invalidOption('the time', 'a whole number of milliseconds')
+      // A commit is answered before its messages are stored.
+      await Promise.all(services.clients.map((client) => client.catchUp()))
       await databases.advance(ms)
     },
     close,

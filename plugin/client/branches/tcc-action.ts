@@ -13,6 +13,7 @@ import type { Queries, Statement } from '../databases/database.ts'
 import type { ManagedTransaction, Transactions } from '../transactions/transaction.ts'
 import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
 import type { Fence, HadRow } from './fence/fence.ts'
+import { LauncherRows } from './fence/launcher-rows.ts'
 import { decodeInput, encodeInput, type Progress, progressOf, withProgress } from './input.ts'
 import { keepInput } from './input-copy.ts'
 import type { UnseenCommits } from './unseen-commits.ts'
@@ -136,10 +137,13 @@ export class TccAction implements Resource {
     const mayGoOn = () => transaction.isLauncher && !transaction.isEnded && transaction.timeLeft > 0
     const phaseOne = this.#phaseOne(attempt, inputAtCall, (result) => mayGoOn() && early.resolve(result))
     const result = await Promise.race([phaseOne, early.promise])
+    if (progress.unseenCommit) unseenCommits.expect(branch)
     if (!transaction.isLauncher || transaction.isEnded) return phaseOne
-    if (progress.unseenCommit) unseenCommits.expect(transaction, branch, fence, phaseOne)
-    else if (isExternal)
-      transaction.checkBeforeCommit(attempt, async () => void (await transaction.withinTimeout(phaseOne)))
+    if (fence && (isExternal || handlers.isStep)) {
+      const rows = transaction.openBranch(fence, (owner) => new LauncherRows(fence, owner))
+      rows.notes.push(phaseOne)
+      if (handlers.isStep) rows.steps.push(branch)
+    }
     if (!handlers.isPrecondition) transaction.noteBranch()
     return result
   }

@@ -5,6 +5,7 @@ import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
 import { progressOf } from '../../../../plugin/client/branches/input.ts'
 import { SharedStatements } from '../../../../plugin/client/databases/shared-statements.ts'
 import { migrate } from '../../../../plugin/client/index.ts'
+import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually, PATIENCE_MS, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
@@ -107,6 +108,64 @@ databaseTest('the answer waits for TCC commits, and closing for those of steps a
   t.deepEqual(await database.statuses(), [Committed, Committed, Committed, Committed])
   const outbox = database.dialect === 'mysql' ? 'seata_outbox' : 'seata.outbox'
   t.is((await database.sql(`SELECT id FROM ${outbox}`)).length, 2)
+})
+
+databaseTest('closing waits for the messages of nested and of joined work', async (t, database) => {
+  const outbox = database.dialect === 'mysql' ? 'seata_outbox' : 'seata.outbox'
+  for (const isJoined of [false, true]) {
+    const { client, api, port, mail } = await start(t, database)
+    const caller = isJoined ? (await startClient(t, port, { applicationId: 'caller' })).api : api
+    const work = () => Promise.all([...'abcde'].map((id) => mail(id)))
+    await caller.transaction({}, ({ xid }) => (isJoined ? api.join(xid, work) : api.transaction({}, work)))
+    await client.close()
+    t.is((await database.sql(`SELECT id FROM ${outbox}`)).length, isJoined ? 10 : 5)
+  }
+})
+
+databaseTest('a rollback ends only when a payment that it has overtaken is refunded', async (t, database) => {
+  const { api, client, calls, pay } = await start(t, database)
+  const answered = Promise.withResolvers<void>()
+  // Another replica has taken the lease over, and finished the branch.
+  mock.method(client.transactions.requests, 'rollback', async () => {
+    await database.sql(`UPDATE tcc_fence_log SET status = ${RolledBack}, gmt_modified = gmt_create`)
+    answered.resolve()
+    return { outcome: 'rolledBack', settled: true, needsOperator: false, status: GlobalStatus.Rollbacked }
+  })
+  beforeStatus(t, Tried, () => answered.promise)
+  await t.throwsAsync(api.transaction({}, () => pay('a').then(refuse)))
+  t.deepEqual(calls, ['pay a', 'refund a'])
+})
+
+databaseTest('a success that is not written by the timeout prevents the commit', async (t, database) => {
+  const { api, client, calls, ended, pay } = await start(t, database)
+  const gate = Promise.withResolvers<void>()
+  beforeStatus(t, Tried, () => gate.promise)
+  const rollbacks = mock.method(client.transactions.requests, 'rollback').mock
+  const order = t.throwsAsync(
+    api.transaction({}, async (transaction) => {
+      await pay('a')
+      mock.getter(transaction as any, 'timeLeft', () => 0)
+    })
+  )
+  await eventually(() => rollbacks.callCount() > 0)
+  gate.resolve()
+  t.like(await order, { outcome: 'rolledBack', cause: { code: 'SEATA_TIMEOUT' } })
+  await ended()
+  t.deepEqual(calls, ['pay a', 'refund a'])
+})
+
+databaseTest('neither a missing await nor an early commit outruns the note of a success', async (t, database) => {
+  const { api, calls, ended, pay } = await start(t, database)
+  beforeStatus(t, Tried, () => turns().then(() => calls.push('written')))
+  await api.transaction({}, () => void pay('a')).then(() => calls.push('answered'))
+  await api.transaction({}, (transaction) =>
+    pay('b')
+      .then(() => transaction.commit())
+      .then(() => calls.push('answered'))
+  )
+  await ended()
+  t.deepEqual(calls, ['pay a', 'written', 'answered', 'pay b', 'written', 'answered'])
+  t.deepEqual(await database.statuses(), [Committed, Committed])
 })
 
 databaseTest('closing does not wait for an unseen commit that fails', async (t, database) => {

@@ -56,6 +56,11 @@ xaTest(
       await kit.settled(PATIENT)
       t.deepEqual(seen.splice(0), expected)
     }
+
+    await seata.transaction({}, () => Promise.all([...'abc'].map((text) => mail(text, { delay: DAY_MS }))))
+    await kit.advance(DAY_MS)
+    await kit.settled(PATIENT)
+    t.is(seen.sort().join(''), 'aabbcc')
   }
 )
 
