@@ -13,13 +13,13 @@ import { currentBan } from '../common/write-ban.ts'
 import type { Database } from '../databases/database.ts'
 import type { LocalTransactions } from '../databases/local-transactions.ts'
 import type { Transactions } from '../transactions/transaction.ts'
+import type { Handlers } from './action-parts.ts'
 import type { Action, AfterCommit, AfterCommitDefinition, DelayOptions, SendOptions } from './definitions.ts'
 import { DEFAULT_RETENTION_MS, type Fences } from './fence/fences.ts'
 import { decodeInput, encodeInput } from './input.ts'
 import { type Details, Outbox } from './outbox.ts'
 import { Relay, sendingXid } from './relay.ts'
 import { checkTable, deleteExpired } from './tables.ts'
-import type { Handlers } from './tcc-action.ts'
 
 const MESSAGE_TIMEOUT_MS = 30_000
 export const MAX_DELAY_MS = 3_650 * 24 * 3_600_000

@@ -3,8 +3,8 @@
 import { SeataError } from '../common/errors.ts'
 import type { Database, Statement } from '../databases/database.ts'
 import { isDuplicateKey } from '../databases/own-tables.ts'
+import type { Handlers } from './action-parts.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
-import type { Handlers } from './tcc-action.ts'
 
 export interface Claim {
   /** A hash of the key and its scope. */

@@ -1,10 +1,10 @@
 // Implements `keepResult`: stores the result of phase one before its branch counts as prepared, and deletes it when the
 // branch has ended.
 import type { Database, Queries } from '../databases/database.ts'
+import type { Handlers } from './action-parts.ts'
 import type { BranchContext } from './definitions.ts'
 import { encode } from './input.ts'
 import { asciiJson, checkTable, sqlFor } from './tables.ts'
-import type { Handlers } from './tcc-action.ts'
 
 export function keepingResult(action: string, handlers: Handlers, database: Database): Handlers {
   const { table } = sqlFor(database.dialect, 'results')

@@ -17,7 +17,7 @@
 //   leased       refused      again               again               again
 //
 // "run" calls the handler, and a status is the one that the row gets. With "again", the coordinator repeats the call.
-// `cancel` is the second half of a commit that has found no successful prepare (see tcc-action.ts).
+// `cancel` is the second half of a commit that has found no successful prepare (see ../phase-two.ts).
 // 1. If phase one is known to have written a row (`hadRow`), that row was lost, and the branch needs an operator.
 //    If a handler with external effects may have run unreported (`mayHaveRun`), a missing row counts as Started.
 // 2. If phase one would not have reported its row, a missing row proves nothing, and the answer is "again".

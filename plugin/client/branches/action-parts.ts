@@ -1,0 +1,57 @@
+// What the two phases of an action have in common: its handlers, and the parts of the client that it uses.
+import type { Logger } from '../../../tc-core/base/logger.ts'
+import type { Nested } from '../common/options.ts'
+import type { Branch, Resources } from '../connection/resource.ts'
+import type { Queries, Statement } from '../databases/database.ts'
+import type { Transactions } from '../transactions/transaction.ts'
+import type { BranchContext, PrepareContext, RollbackContext } from './definitions.ts'
+import type { Fence } from './fence/fence.ts'
+import type { UnseenCommits } from './unseen-commits.ts'
+
+/** With a fence, each handler also gets `session`, for statements on our own tables. */
+export interface Handlers {
+  prepare(input: unknown, context: PrepareContext<unknown>, session?: Queries): unknown
+  commit(input: unknown, context: BranchContext<unknown>, session?: Queries, applicationData?: string): unknown
+  rollback(input: unknown, context: RollbackContext<unknown>, session?: Queries): unknown
+  /** The work of `prepare` as one statement, which can commit together with the fence's row. */
+  prepareAsInsert?(input: unknown, xid: string): Statement
+  /** The work of `commit` as a statement that may be repeated, and so needs no local transaction. */
+  repeatableCommit?(input: unknown, context: BranchContext<unknown>): Statement
+  /**
+   * A message, whose prepare does nothing. So only the JSON of the input counts, and the caller may change its object
+   * in any way.
+   */
+  readonly hasEmptyPrepare?: boolean
+  /** A saga step, whose commit does nothing. */
+  readonly isStep?: boolean
+  /** The application data gets the field `traceparent`, for work that follows the commit. */
+  readonly keepsTrace?: boolean
+  /**
+   * The caller rolls back unless `prepare` succeeds, and `rollback` may be repeated or run without it. So a launcher
+   * need not report that the fence has a row.
+   */
+  readonly isPrecondition?: boolean
+  /** Called at least once after the branch has ended. */
+  cleanUp?(key: string): Promise<unknown>
+  /** Rejects if a table of the handlers is missing. */
+  check?(): Promise<void>
+}
+
+export interface TccParts {
+  readonly handlers: Handlers
+  readonly fence: Fence | undefined
+  readonly isExternal: boolean
+  readonly nested: Nested | undefined
+  readonly transactions: Transactions
+  readonly resources: Resources
+  readonly unseenCommits: UnseenCommits
+  readonly log: Logger
+}
+
+export function keyOf({ xid, branchId }: Branch): string {
+  return `${xid}:${branchId}`
+}
+
+export function contextOf(branch: Branch, client: unknown): BranchContext<unknown> {
+  return { client, xid: branch.xid, branchId: branch.branchId, key: keyOf(branch) }
+}
