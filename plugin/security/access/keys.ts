@@ -14,8 +14,7 @@ export class Keys {
   #stored: Secret = ''
   #hasReadStored = () => true
   /** The keys in the files, by port. */
-  readonly #filed = new Map<number, string>()
-  readonly #temporaryFiles: string[] = []
+  readonly #filed = new Map<number, { readonly key: string; readonly file: string; readonly isTemporary: boolean }>()
 
   /** @param ofRun a key that lasts as long as the command, and that all of its workers have */
   constructor(config: Pick<Config, 'clusterKey' | 'acceptedClusterKey'>, logger: Logger, ofRun = randomKey()) {
@@ -36,7 +35,10 @@ export class Keys {
   /** The first one signs logins, so the order puts the keys first that reach furthest and last longest. */
   get accepted(): readonly string[] {
     if (this.hasClusterKey) return this.#configured
-    return [this.areComplete ? secretOf(this.#stored) : '', ...this.#filed.values(), this.#ofRun].filter((key) => key)
+    const filed = [...this.#filed.values()].sort((a, b) => Number(a.isTemporary) - Number(b.isTemporary))
+    return [this.areComplete ? secretOf(this.#stored) : '', ...filed.map(({ key }) => key), this.#ofRun].filter(
+      (key) => key
+    )
   }
 
   /** The key with which this process signs its requests to other processes. */
@@ -70,8 +72,7 @@ export class Keys {
     if (this.hasClusterKey || this.#filed.has(port)) return
     try {
       const file = keyFileOf(port)
-      this.#filed.set(port, ensureKeyFile(file))
-      if (isTemporary) this.#temporaryFiles.push(file)
+      this.#filed.set(port, { key: ensureKeyFile(file), file, isTemporary })
       if (isNeeded)
         this.#logger.info({ port, file }, 'HTTP needs a credential: `fastify-seata console` prints a link that logs in')
     } catch (error) {
@@ -83,6 +84,6 @@ export class Keys {
   }
 
   close(): void {
-    for (const file of this.#temporaryFiles) rmSync(file, { force: true })
+    for (const { file, isTemporary } of this.#filed.values()) if (isTemporary) rmSync(file, { force: true })
   }
 }

@@ -103,6 +103,14 @@ test('a restart signs logins with the same key, and no log line has that key', (
   t.false(JSON.stringify(log.lines).includes(first.accepted[0]!))
 })
 
+test('the key of a fixed port signs logins, because that of a chosen port goes at the stop', (t) => {
+  const keys = new Keys(NO_KEY, recordingLog())
+  t.teardown(() => keys.close())
+  keys.admitCommands(3, true)
+  keys.admitCommands(4, false)
+  t.is(keys.accepted[0], readFileSync(keyFileOf(4), 'utf8'))
+})
+
 test('a key file that cannot be written is only a warning', (t) => {
   const { XDG_STATE_HOME } = process.env
   process.env.XDG_STATE_HOME = join(import.meta.filename, 'below a file')

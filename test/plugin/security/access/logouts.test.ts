@@ -1,13 +1,14 @@
 // A logout ends its login and no other, whatever the store does.
 import test from 'ava'
 import { EndedLogins, MAX_LOGOUTS } from '../../../../plugin/security/access/ended-logins.ts'
+import { Identities, UNSURE } from '../../../../plugin/security/access/identity.ts'
 import { SESSION_MS } from '../../../../plugin/security/access/sessions.ts'
 import { type LogoutStore, SharedLogouts, STORE_MS } from '../../../../plugin/security/access/shared-logouts.ts'
 import { startApp } from '../../../support/app.ts'
 import { TestClock } from '../../../support/clock.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { slowTest } from '../../../support/slow-test.ts'
-import { accessFile } from '../access-files.ts'
+import { accessFile, RULES } from '../access-files.ts'
 import { logIn, logOut, statusWith } from './cookie-login.ts'
 
 const NOTHING_MISSED = { processes: [], store: false }
@@ -100,6 +101,21 @@ test('only a login from before the start waits for the store, and only until its
   Object.assign(state, { mode: 'down', calls: 0 })
   t.true(await one.knowsSince(0))
   t.is(state.calls, 0)
+})
+
+test('a cookie from before the start is neither accepted nor refused until the store answers', async (t) => {
+  const { start, state, clock } = world()
+  clock.today = Date.now() + 60_000
+  const identities = new Identities(() => RULES, { accepted: ['key'], areComplete: true }, start(), 'default')
+  const find = async (more: object) => {
+    const token = await identities.sessions.issue('session', { ...identities.claimsOf(RULES.users[0]!), ...more })
+    return identities.find({ headers: { cookie: `seata_session=${token}` } } as never)
+  }
+  state.mode = 'down'
+  t.is(await find({}), UNSURE)
+  t.like(await find({ via: 'client' }), { name: 'vera' })
+  state.mode = 'up'
+  t.like(await find({}), { name: 'vera' })
 })
 
 test('a damaged list ends all logins so far, and is replaced', async (t) => {
