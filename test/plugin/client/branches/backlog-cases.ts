@@ -26,8 +26,8 @@ databaseTest(
 
     const own = databaseOf(pool)
     const queries = mock.method(own, 'query').mock
-    const { count, examples } = await new Outbox(own, 'shop', 'mail').leftovers()
-    t.deepEqual([count, examples[0]!.id], [BACKLOG, `m${BACKLOG - 1}`])
+    const { count, stopped, examples } = await new Outbox(own, 'shop', 'mail').leftovers()
+    t.deepEqual([count, stopped, examples[0]!.id], [BACKLOG, 0, `m${BACKLOG - 1}`])
     const [oldest, values] = queries.calls[0]!.arguments
     const counter =
       dialect === 'mysql'

@@ -231,7 +231,7 @@ databaseTest('leases and reports read hardly any of the messages that are not du
     const before = await total()
     outbox.endPauses()
     await outbox.lease(16, 1_000)
-    await outbox.leftovers()
+    t.like(await outbox.leftovers(), { count: 1, stopped: 1 })
     await outbox.pending()
     return (await total()) - before
   })
