@@ -3,6 +3,8 @@
 import type { ExecutionContext } from 'ava'
 import type { Dashboard, Share, TraceView } from '../../../plugin/admin/traces/views.ts'
 import type { TransactionDetail, TransactionSummary } from '../../../tc-core/operator/operator.ts'
+import { eventually } from '../../support/eventually.ts'
+import { wholeAnswer } from '../../support/whole-answer.ts'
 import type { Order, Period } from './orders.ts'
 
 /** For clocks that count whole milliseconds, at each of some twenty events. */
@@ -18,6 +20,7 @@ export interface Truth {
   readonly seenEnded: ReadonlyMap<string, number>
 }
 
+const lacksSpans = ({ spans, unavailable }: TraceView) => unavailable.length > 0 && spans.some(({ missing }) => missing)
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
 const msOf = (shares: readonly Share[]) => sum(shares.map(({ ms }) => ms))
 
@@ -73,20 +76,23 @@ function judgeShares(t: ExecutionContext, truth: Truth, order: Order, { shares, 
  * @returns how many orders have no duration, and how many have one with an unknown part
  */
 export async function judge(t: ExecutionContext, url: string, truth: Truth, fresh: readonly Order[]) {
-  const ask = (path: string) => fetch(`${url}/api/v1/${path}`)
-  const get = async <T>(path: string) => (await (await ask(path)).json()) as T
+  const get = <T>(path: string, isWhole?: (answer: T) => boolean) => wholeAnswer(`${url}/api/v1/${path}`, isWhole)
   const { items } = await get<{ items: TransactionSummary[] }>('transactions?ended=true&limit=1000')
   const untimed = new Set<string>()
   let partly = 0
   for (const order of truth.orders.values()) {
     const { xid } = order
     const { duration, detailsLost } = await get<TransactionDetail>(`transactions/${xid}`)
-    const trace = await get<TraceView>(`traces/${xid}`)
-    const otlp = await ask(`traces/${xid}/otlp`)
+    const trace = await get<TraceView>(
+      `traces/${xid}`,
+      (one) => one.recorded && !(fresh.includes(order) && lacksSpans(one))
+    )
+    let otlp!: Response
+    await eventually(async () => (otlp = await fetch(`${url}/api/v1/traces/${xid}/otlp`)).status < 500, 'an answer')
     const file = await otlp.text()
     t.like(items.find((one) => one.xid === xid)!, { duration, detailsLost })
     const isKnown = duration !== undefined
-    t.deepEqual([!detailsLost, trace.ms !== null, otlp.ok], [isKnown, isKnown, isKnown], xid)
+    t.deepEqual([!detailsLost, trace.ms !== null, otlp.ok], [isKnown, isKnown, isKnown], `${xid} ${file.slice(0, 200)}`)
     if (!isKnown) {
       t.false(fresh.includes(order), `${xid} has no duration without a fault`)
       untimed.add(xid)
@@ -113,9 +119,10 @@ export async function judge(t: ExecutionContext, url: string, truth: Truth, fres
   }
   const lives = orders.map((order) => lifeOf(truth, order)).map(({ from, to }) => to - from)
   t.is(examined, orders.length - untimed.size)
-  t.true(msOf(shares) * examined <= sum(lives) + orders.length * ROUNDING_MS)
-  // The counts may know durations that the history has lost. Any of them that is made up exceeds its own order's life.
-  t.true(total.untimed <= untimed.size)
+  t.true(msOf(shares) * examined <= sum(lives) + orders.length * ROUNDING_MS, JSON.stringify({ shares, lives }))
+  // The counts and the history are written at different times, so each may know durations that the other has lost.
+  t.true(total.untimed <= orders.length - fresh.length, `${total.untimed} are counted without a duration`)
+  // A duration that is made up exceeds its own order's life.
   for (const minMs of lives.map((ms) => Math.ceil(1.2 * ms + ROUNDING_MS)).filter((_, i) => i % 4 === 0)) {
     const { count } = (await get<Dashboard>(`traces?minMs=${minMs}`)).total
     t.true(count <= lives.filter((ms) => 1.1 * ms + ROUNDING_MS >= minMs).length, `${count} took over ${minMs} ms`)

@@ -4,7 +4,7 @@ import type { TransactionPage } from '../../../gateway/operations/operations.ts'
 import { eventually, realSleep } from '../../support/eventually.ts'
 import { type Random, random } from '../../tc-core/core/random.ts'
 import { judge, RETRY_MS } from './judge.ts'
-import { MODES, Orders, type Period, type Plan } from './orders.ts'
+import { MODES, type Order, Orders, type Period, type Plan } from './orders.ts'
 
 export const ARGS = ['--log-level', 'warn', '--retry-period', `${RETRY_MS}`]
 /** Services and outages take about so long, which is far more than the judge forgives on an idle machine (ms). */
@@ -49,16 +49,38 @@ export async function runRounds(
       for (const xid of known) if (!live.has(xid) && !truth.seenEnded.has(xid)) truth.seenEnded.set(xid, Date.now())
       return live.size === 0
     }, 'the end of all orders')
+  const termsNow = async () => {
+    const metrics = await (await fetch(`${coordinator.url()}/metrics`)).text()
+    return metrics.match(/^seata_fragment_term.*/gm)!.join()
+  }
+  /** A very busy machine causes failovers of its own. They are faults too, and change the answers while they are read. */
+  const judged = async (fresh: readonly Order[], terms: string) => {
+    for (;;) {
+      const before = await termsNow()
+      let seen!: Awaited<ReturnType<typeof judge>>
+      const verdict = await t.try(async (t) => {
+        seen = await judge(t, coordinator.url(), truth, before === terms ? fresh : [])
+      })
+      if (before === (await termsNow())) {
+        verdict.commit()
+        return seen
+      }
+      verdict.discard()
+      t.log('a failover that was not planned has changed the answers')
+      await ends()
+    }
+  }
   const ofEachMode = (plan: (n: number) => Plan, onBegun?: () => void) =>
     MODES.map((_, n) => orders.run(plan(n), onBegun))
 
   await connect()
+  const terms = await termsNow()
   const fresh = await Promise.all([
     ...ofEachMode((n) => planOf(r, n, true)),
     ...ofEachMode((n) => planOf(r, n, false, realSleep(LONG_MS)))
   ])
   await ends()
-  await judge(t, coordinator.url(), truth, fresh)
+  await judged(fresh, terms)
 
   let seen = { untimed: 0, partly: 0 }
   for (const signal of signals) {
@@ -94,9 +116,10 @@ export async function runRounds(
     back.resolve()
     await Promise.all([...running, ends()])
     await ends()
+    const terms = await termsNow()
     const fresh = await Promise.all(ofEachMode((n) => planOf(r, n, false)))
     await ends()
-    seen = await judge(t, coordinator.url(), truth, fresh)
+    seen = await judged(fresh, terms)
     await coordinator.mend()
   }
   t.log(`of ${orders.all.size} orders, ${seen.untimed} have no duration, and ${seen.partly} an unknown part`)
