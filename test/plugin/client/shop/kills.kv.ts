@@ -131,7 +131,7 @@ async function trial(t: ExecutionContext, product: Product, hasOldReplicas: bool
   }
 
   const waves: Promise<unknown>[] = []
-  for (let round = 0; round < runs(1, 6) * VICTIMS.length; round++) {
+  for (let round = 0; round < runs(1, 3) * VICTIMS.length; round++) {
     const victim = VICTIMS[round % VICTIMS.length]!
     const counting = victim === 'stock' ? victim : 'shop'
     const moment = Promise.withResolvers<void>()
