@@ -178,7 +178,7 @@ longTest('the guides to production and backup lead to two secured peers, and res
   service.tcc<string>('stock', stock)
 
   const xid = xids.get('protected')!
-  Object.assign(guide.words, { XID: xid, '--reason': `--yes --confirm ${xid} --reason` })
+  Object.assign(guide.words, { XID: xid, '--reason': `--yes --confirm 'declare committed ${xid}' --reason` })
   t.regex(await run([list!, declare!]), /Begin.*Done/s)
   const forgotten = xids.get('forgotten')!
   guide.words['--reason'] = '--reason'
