@@ -107,8 +107,8 @@ longTest('a slow RM, store and application, a lock conflict and a killed leader 
     const isRegistered = async () =>
       (await shop.rm.register(xid, 'sendMail', BranchType.TCC)).resultCode === ResultCode.Success
     const registered = eventually(isRegistered, 'a new leader')
-    // A gateway that hears from no node for PARK_MS sends its clients away.
-    await realSleep(PARK_MS / 3)
+    // A gateway that hears from no node for PARK_MS sends its clients away. The time until the kill is unknown.
+    await realSleep(PARK_MS / 12)
     child.kill('SIGKILL')
     await realSleep(PARK_MS / 3)
     for (const node of all) node.kill('SIGCONT')
