@@ -20,6 +20,7 @@ import { decodeInput, encodeInput } from './input.ts'
 import { type Details, Outbox } from './outbox.ts'
 import { Relay, sendingXid } from './relay.ts'
 import { checkTable, deleteExpired } from './tables.ts'
+import type { UnseenCommits } from './unseen-commits.ts'
 
 const MESSAGE_TIMEOUT_MS = 30_000
 export const MAX_DELAY_MS = 3_650 * 24 * 3_600_000
@@ -29,6 +30,7 @@ export interface MessageParts {
   readonly transactions: Transactions
   readonly fences: Fences
   readonly locals: LocalTransactions
+  readonly unseenCommits: UnseenCommits
   readonly settings: Settings
   /** Declares an action without a fence. */
   declare<Input>(name: string, handlers: Handlers): Action<Input, void>
@@ -94,7 +96,7 @@ export class Messages {
     return Object.assign(call, {
       send,
       ready: action.ready,
-      pending: () => outbox.pending(),
+      pending: () => this.#parts.unseenCommits.ended().then(() => outbox.pending()),
       retry: (key?: string) => outbox.retry(key).then(() => relay.wake())
     })
   }

@@ -1,22 +1,24 @@
 // The commits for which a launcher does not wait, because they change nothing that its caller could read: those of
-// saga steps and messages. A client that closes right after the answer waits for them here.
+// saga steps and messages. Only `close()` and a message's `pending()` wait for them, and they do so here.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RecentMap } from '../../../tc-core/base/collections.ts'
 import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
-import type { Branch } from '../connection/resource.ts'
-import type { TransactionRequests } from '../transactions/transaction.ts'
+import type { Branch, Resources } from '../connection/resource.ts'
+import type { Transactions } from '../transactions/transaction.ts'
 
 /** The bound is needed because commits may go to another process. */
 const REMEMBERED_TRANSACTIONS = 1_000
 const POLL_MS = 10
 
 export class UnseenCommits {
-  readonly #requests: TransactionRequests
+  readonly #transactions: Transactions
+  readonly #resources: Resources
   /** The branch ids by XID. */
   readonly #expected = new RecentMap<string, Set<bigint>>(REMEMBERED_TRANSACTIONS)
 
-  constructor(requests: TransactionRequests) {
-    this.#requests = requests
+  constructor(transactions: Transactions, resources: Resources) {
+    this.#transactions = transactions
+    this.#resources = resources
   }
 
   expect({ xid, branchId }: Branch): void {
@@ -32,13 +34,19 @@ export class UnseenCommits {
   /**
    * Resolves when each commit has come here, or the coordinator says that it is not under way: its transaction is
    * undecided, has ended, or has failed. Never rejects.
-   * @param isConnected without a connection, no commit can come
    */
-  async ended(isConnected: () => boolean): Promise<void> {
-    const isCommitting = async (xid: string) => (await this.#requests.status(xid)).status === GlobalStatus.Committing
-    const end = async (xid: string) => {
-      while (this.#expected.get(xid) && isConnected() && (await isCommitting(xid))) await sleep(POLL_MS)
+  async ended(): Promise<void> {
+    // A handler would wait for the commits that come after its own.
+    const { servedXid } = this.#transactions.place()
+    await Promise.allSettled(this.#expected.keys().map((xid) => xid === servedXid || this.#await(xid)))
+  }
+
+  async #await(xid: string): Promise<void> {
+    while (this.#expected.get(xid) && this.#resources.isConnected) {
+      const { outcome, status } = await this.#transactions.requests.status(xid)
+      if (outcome === 'open') return
+      if (status === GlobalStatus.Committing) await sleep(POLL_MS)
+      else this.#expected.delete(xid)
     }
-    await Promise.allSettled(this.#expected.keys().map(end))
   }
 }

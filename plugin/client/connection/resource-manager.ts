@@ -92,6 +92,10 @@ export class ResourceManager implements Resources {
     return this.servers.areKnown
   }
 
+  get isConnected(): boolean {
+    return this.servers.hasAnswering()
+  }
+
   get hasResources(): boolean {
     return this.#resources.size > 0
   }

@@ -59,6 +59,8 @@ export interface Resources {
   readonly finishXaFirst: boolean
   /** False before the client has started and after it has closed, when no request can be sent. */
   readonly knowsServers: boolean
+  /** Whether a call of phase two can come now. */
+  readonly isConnected: boolean
   /**
    * Announces the resource to all servers, now and after each reconnect. Throws SEATA_OPTION_INVALID for a bad or
    * repeated id, and after `seal`.

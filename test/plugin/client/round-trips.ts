@@ -26,7 +26,7 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
   })
   await runSql(url, 'CREATE TABLE stock (id INT PRIMARY KEY, free INT); INSERT INTO stock VALUES (1, 0)')
   await migrate(pool, { mode: 'at' })
-  const { port } = await startApp(t, { routes: 'none' })
+  const { app: coordinator, port } = await startApp(t)
   const app = Fastify({ pluginTimeout: 0 })
   t.teardown(() => app.close())
   await app.register(client, { applicationId: 'shop', servers: [`127.0.0.1:${port}`], pool, nested: 'outside' })
@@ -41,10 +41,12 @@ export async function countRoundTrips(t: TestContext, url: string): Promise<Reco
   timers.mock.restore()
   const isSent = async () =>
     (await runSql(url, `SELECT id FROM seata${isMysql ? '_' : '.'}outbox WHERE expires IS NULL`)).length === 0
+  const hasEnded = async () => (await coordinator.inject('/api/v1/transactions')).json().items.length === 0
+  const ended = () => eventually(hasEnded, 'phase two').then(() => eventually(isSent, 'the message'))
   const parts = {
     select: () => seata.transaction({}, () => db.query('SELECT * FROM stock')),
-    step: () => seata.transaction({}, () => charge()),
-    message: () => seata.transaction({}, () => announce()).then(() => eventually(isSent, 'the message')),
+    step: () => seata.transaction({}, () => charge()).then(ended),
+    message: () => seata.transaction({}, () => announce()).then(ended),
     key: () => app.inject({ method: 'POST', url: '/', headers: { 'idempotency-key': String(count) } }),
     plainSelect: () => db.query('SELECT * FROM stock'),
     plainWrite: () => db.query('UPDATE stock SET free = free + 1')

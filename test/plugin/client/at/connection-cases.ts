@@ -176,7 +176,7 @@ fullAtTest(
       run: () => database.sql('UPDATE tcc_fence_log SET status = 3, gmt_modified = gmt_create'),
       compensate: (_, { client }) => client.query(`INSERT INTO entry VALUES (${++refunds})`)
     })
-    await t.throwsAsync(commit(charge), { code: 'SEATA_TRANSACTION_ENDED' })
+    t.like(await t.throwsAsync(commit(charge)), { outcome: 'rolledBack', cause: { code: 'SEATA_TRANSACTION_ENDED' } })
     t.deepEqual([refunds, await database.sql('SELECT * FROM entry')], [1, []])
   }
 )
@@ -306,7 +306,7 @@ fullAtTest(
 )
 
 fullAtTest('the round trips of a checkout', async (t, { url, dialect }) => {
-  const [step, message, key] = [5, 2, dialect === 'mysql' ? 12 : 7]
+  const [step, message, key] = [6, 2, dialect === 'mysql' ? 12 : 4]
   t.like(await countRoundTrips(t, url), { select: 3, step, message, key, plainSelect: 1 })
 })
 

@@ -255,3 +255,16 @@ databaseTest(
     t.deepEqual(await database.notes(), ['write good', 'write bad', 'undo bad'])
   }
 )
+
+databaseTest('pending() knows the messages of an answered commit, and a handler may call it', async (t, database) => {
+  const { api, write } = await start(t, database)
+  const stuck = api.afterCommit('stuck', { run: (_: string) => refuse() })
+  const ask = api.tcc('ask', { fence: false, prepare() {}, commit: () => stuck.pending(), rollback() {} })
+  beforeStatus(t, Committed, () => turns(200))
+  await api.transaction({}, async () => {
+    await ask()
+    await write('a')
+    for (const id of 'ab') await stuck(id)
+  })
+  t.deepEqual((await stuck.pending()).map(({ input }) => input).sort(), ['a', 'b'])
+})
