@@ -98,3 +98,6 @@ export function databaseTest(
     })
   }
 }
+
+export const postgresTest = (title: string, run: Parameters<typeof databaseTest>[1]) =>
+  databaseTest(title, run, 'postgres')

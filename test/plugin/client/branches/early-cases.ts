@@ -3,13 +3,14 @@ import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import { FenceStatus } from '../../../../plugin/client/branches/fence/table.ts'
 import { progressOf } from '../../../../plugin/client/branches/input.ts'
+import { Database } from '../../../../plugin/client/databases/database.ts'
 import { SharedStatements } from '../../../../plugin/client/databases/shared-statements.ts'
 import { migrate } from '../../../../plugin/client/index.ts'
 import { GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { startApp } from '../../../support/app.ts'
 import { eventually, PATIENCE_MS, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
-import { databaseTest, note, type TestDatabase } from './drivers.ts'
+import { databaseTest, note, postgresTest, type TestDatabase } from './drivers.ts'
 
 const { Started, Tried, Committed, RolledBack, Suspended } = FenceStatus
 const refuse = () => Promise.reject(new Error('refused'))
@@ -61,6 +62,7 @@ databaseTest('a launcher goes on while a success is written, and commits only af
       commits.resetCalls()
       const order = api.transaction({}, () =>
         action('a')
+          .then(() => t.true(client.transactions.assertWorking().hasBranches))
           .then(() => action('b'))
           .then(() => calls.push('returned'))
       )
@@ -267,4 +269,98 @@ databaseTest('pending() knows the messages of an answered commit, and a handler 
     for (const id of 'ab') await stuck(id)
   })
   t.deepEqual((await stuck.pending()).map(({ input }) => input).sort(), ['a', 'b'])
+})
+
+postgresTest("a call waits for its report on Seata's server, and in a called external step", async (t, database) => {
+  const { client, api, port, pay, write } = await start(t, database)
+  const caller = await startClient(t, port, { applicationId: 'caller' })
+  const [report, seen] = [client.resources.report.bind(client.resources), [] as string[]]
+  mock.method(client.resources, 'report', (...args: Parameters<typeof report>) =>
+    report(...args).then(() => void seen.push(args[0].isInBackground ? 'in the background' : 'reported'))
+  )
+  const returned = () => seen.push('returned')
+  await caller.api.transaction({}, ({ xid }) => api.join(xid, () => pay('a').then(returned)))
+  mock.getter(client.resources as any, 'finishXaFirst', () => false)
+  for (const action of [pay, write]) await api.transaction({}, () => action('b').then(returned))
+  t.deepEqual(seen, Array(3).fill(['reported', 'returned']).flat())
+})
+
+postgresTest('an external step returns only after its SQL is committed', async (t, database) => {
+  const { api } = await start(t, database)
+  const book = api.step('book', {
+    effects: 'external',
+    // This fails only at the commit.
+    run: (_, { client }) => client.query('INSERT INTO once VALUES (1), (1)'),
+    compensate() {}
+  })
+  await database.sql('CREATE TABLE once (id INT UNIQUE DEFERRABLE INITIALLY DEFERRED)')
+  const order = api.transaction({}, () => book().then(() => t.fail('the step has returned')))
+  t.like(await t.throwsAsync(order), { code: '23505' })
+})
+
+postgresTest("a handler's duplicate key is not taken for an early rollback", async (t, database) => {
+  const { api } = await start(t, database)
+  const twice = api.step('twice', {
+    effects: 'local',
+    run: (_, { client }) => client.query("INSERT INTO notes VALUES (1, 'a'), (1, 'b')"),
+    compensate() {}
+  })
+  t.like(await t.throwsAsync(api.transaction({}, () => twice())), { code: '23505' })
+})
+
+postgresTest('the check before a commit tells a lost row from an undone and an unreadable one', async (t, database) => {
+  const { api, ended, write } = await start(t, database)
+  const order = (sql: string) => api.transaction({}, () => write('a').then(() => database.sql(sql)))
+  for (const [status, code] of [
+    [Started, 'SEATA_LOCAL_TRANSACTION_LOST'],
+    [RolledBack, 'SEATA_TRANSACTION_ENDED']
+  ])
+    t.like(await t.throwsAsync(order(`UPDATE tcc_fence_log SET status = ${status}`)), { cause: { code } })
+  // The first query finds nothing, and the second fails.
+  async function lag() {
+    mock.method(Database.prototype, 'briefly', refuse, { times: 1 })
+    return []
+  }
+  mock.method(SharedStatements.prototype, 'query', lag, { times: 1 })
+  await order('SELECT 1')
+  await ended()
+  t.deepEqual(await database.statuses(), [RolledBack, RolledBack, Committed])
+})
+
+postgresTest('a step that could not be marked beside another is marked by its own commit', async (t, database) => {
+  const { api, ended, write } = await start(t, database)
+  let markings = 0
+  beforeStatus(t, Committed, async () => markings++ === 0 && refuse())
+  await api.transaction({}, () => write('a').then(() => write('b')))
+  await ended()
+  t.deepEqual([markings, await database.statuses()], [3, [Committed, Committed]])
+})
+
+postgresTest('closing waits for a report, but for no commit without a connection', async (t, database) => {
+  const { client, api, port, write, mail } = await start(t, database)
+  const caller = await startClient(t, port, { applicationId: 'caller' })
+  const [gate, seen] = [Promise.withResolvers<void>(), [] as string[]]
+  mock.method(client.resources, 'report', () => gate.promise.then(() => void seen.push('reported')))
+  const asked = mock.method(client.transactions.requests, 'status').mock
+  await caller.api.transaction({}, async ({ xid }) => {
+    await api.join(xid, () => write('a').then(() => mail('a')))
+    const offline = mock.method((client.resources as any).servers, 'hasAnswering', () => false).mock
+    const caughtUp = client.catchUp().then(() => seen.push('caught up'))
+    await turns()
+    gate.resolve()
+    await caughtUp.finally(() => offline.restore())
+  })
+  t.deepEqual([seen, asked.callCount()], [['reported', 'caught up'], 0])
+})
+
+postgresTest('after its timeout, a launcher does not go on before the success is written', async (t, database) => {
+  const { api, calls, pay } = await start(t, database)
+  beforeStatus(t, Tried, () => turns().then(() => calls.push('written')))
+  await api.transaction({}, async (transaction) => {
+    // The timer is late if the handler has blocked the event loop.
+    const late = mock.getter(transaction as any, 'timeLeft', () => 0).mock
+    await pay('a').finally(() => late.restore())
+    calls.push('returned')
+  })
+  t.deepEqual(calls, ['pay a', 'written', 'returned'])
 })

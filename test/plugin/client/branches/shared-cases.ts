@@ -9,12 +9,11 @@ import { MAX_SHARED } from '../../../../plugin/client/databases/shared-statement
 import { eventually } from '../../../support/eventually.ts'
 import { runs } from '../../../support/runs.ts'
 import { random } from '../../../tc-core/core/random.ts'
-import { databaseTest, type TestDatabase } from './drivers.ts'
+import { databaseTest, postgresTest, type TestDatabase } from './drivers.ts'
 
 const insert = (table: string) => `INSERT INTO ${table} (id, state) VALUES (?, ?)`
 const update = (table: string) => `UPDATE ${table} SET state = ? WHERE id = ? AND state = ?`
 const select = (table: string) => `SELECT state, id FROM ${table} WHERE id = ?`
-const postgresTest = (title: string, run: Parameters<typeof databaseTest>[1]) => databaseTest(title, run, 'postgres')
 const resultOf = (result: Promise<unknown>) => result.catch(({ code }) => code)
 
 async function open(t: ExecutionContext, database: TestDatabase, size = 4) {

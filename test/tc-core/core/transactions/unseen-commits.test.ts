@@ -50,7 +50,7 @@ for (const [kinds, expected] of Object.entries(CASES))
 
 test('after the answer the status is still Committing, and a new leader makes the last calls', (t) => {
   const { h, xid } = order('step step')
-  t.like(h.commit(xid), { globalStatus: GlobalStatus.Committed })
+  t.like(h.commit(xid), { globalStatus: GlobalStatus.Committed, release: 'confirmed' })
   t.is(h.status(xid), GlobalStatus.Committing)
   h.restart()
   h.pass(1_000)
