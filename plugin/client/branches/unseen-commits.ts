@@ -36,9 +36,10 @@ export class UnseenCommits {
    * undecided, has ended, or has failed. Never rejects.
    */
   async ended(): Promise<void> {
-    // A handler would wait for the commits that come after its own.
-    const { servedXid } = this.#transactions.place()
-    await Promise.allSettled(this.#expected.keys().map((xid) => xid === servedXid || this.#await(xid)))
+    const { kind, servedXid } = this.#transactions.place()
+    // Those commits may be waiting for this handler, for another that asks too, or for this transaction's rows.
+    if (servedXid || kind === 'working') return
+    await Promise.allSettled(this.#expected.keys().map((xid) => this.#await(xid)))
   }
 
   async #await(xid: string): Promise<void> {

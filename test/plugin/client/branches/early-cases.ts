@@ -271,6 +271,26 @@ databaseTest('pending() knows the messages of an answered commit, and a handler 
   t.deepEqual((await stuck.pending()).map(({ input }) => input).sort(), ['a', 'b'])
 })
 
+postgresTest('pending() waits for no other commit in a handler or a transaction', async (t, database) => {
+  const { api, client, mail } = await start(t, database)
+  const [entered, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const options = { fence: false, prepare() {}, rollback() {} } as const
+  const slow = api.tcc('slow', { ...options, commit: () => Promise.all([entered.resolve(), gate.promise]) })
+  const ask = api.tcc('ask', { ...options, commit: () => mail.pending() })
+  // A wait would release the other commit, so that the test fails without hanging.
+  const { status } = client.transactions.requests
+  const asked = mock.method(client.transactions.requests, 'status', function (this: unknown, xid: string) {
+    gate.resolve()
+    return status.call(this, xid)
+  }).mock
+  const other = api.transaction({}, () => slow().then(() => mail('a')))
+  await entered.promise
+  await api.transaction({}, () => mail.pending().then(() => ask()))
+  t.is(asked.callCount(), 0)
+  gate.resolve()
+  await other
+})
+
 postgresTest("a call waits for its report on Seata's server, and in a called external step", async (t, database) => {
   const { client, api, port, pay, write } = await start(t, database)
   const caller = await startClient(t, port, { applicationId: 'caller' })
