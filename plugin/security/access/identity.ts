@@ -115,7 +115,7 @@ export class Identities {
     if (!caller) return null
     // Seata's clients never log out, and must find their servers during an outage of the store too.
     const isKnown = claims.via === 'client' || (await this.#logouts.knowsSince(Number(claims.iat ?? 0) * 1_000))
-    if (this.#logouts.has(loginIdOf(text), Number(claims.exp))) return null
+    if (this.#logouts.has(loginIdOf(text, claims), Number(claims.exp))) return null
     return isKnown ? caller : UNSURE
   }
 

@@ -14,12 +14,12 @@ const ENTRY = {
   type: 'array',
   minItems: 2,
   additionalItems: false,
-  items: [{ type: 'string', maxLength: 22 }, { type: 'integer' }]
+  items: [{ type: 'string', maxLength: 33 }, { type: 'integer' }]
 } as const
 const LIST_BODY = {
   type: 'object',
   required: ['logouts'],
-  properties: { logouts: { type: 'array', maxItems: MAX_LOGOUTS + 1, items: ENTRY } }
+  properties: { logouts: { type: 'array', maxItems: MAX_LOGOUTS, items: ENTRY } }
 } as const
 
 export function logoutRoutes(app: FastifyInstance, { identities, logouts, audit, needsKey }: LoginOptions): void {
@@ -34,7 +34,7 @@ export function logoutRoutes(app: FastifyInstance, { identities, logouts, audit,
       const claims = await identities.sessions.read('session', value)
       if (!claims) continue
       setCookie(reply, { name, value: '' }, path, 0)
-      ended.push([loginIdOf(value), Number(claims.exp)])
+      ended.push([loginIdOf(value, claims), Number(claims.exp)])
       who = String(claims.sub)
     }
     if (ended.length === 0) return {}

@@ -2,7 +2,8 @@
 import test from 'ava'
 import { EndedLogins, MAX_LOGOUTS } from '../../../../plugin/security/access/ended-logins.ts'
 import { Identities, UNSURE } from '../../../../plugin/security/access/identity.ts'
-import { SESSION_MS } from '../../../../plugin/security/access/sessions.ts'
+import type { Claims } from '../../../../plugin/security/access/jwt.ts'
+import { loginIdOf, SESSION_MS } from '../../../../plugin/security/access/sessions.ts'
 import { type LogoutStore, SharedLogouts, STORE_MS } from '../../../../plugin/security/access/shared-logouts.ts'
 import { startApp } from '../../../support/app.ts'
 import { TestClock } from '../../../support/clock.ts'
@@ -34,15 +35,37 @@ function world() {
   return { clock, state, start, later: clock.now() / 1_000 + 100 }
 }
 
-test('a full list ends the earliest logins too, and forgets no logout', (t) => {
+const logoutsOf = (count: number, id: (i: number) => string) =>
+  Array.from({ length: count }, (_, i) => [id(i), i + 1] as const)
+
+test('a full list ends the earliest logins of the user who has filled it, and forgets no logout', (t) => {
   const ended = new EndedLogins(() => 0)
-  const all = Array.from({ length: MAX_LOGOUTS + 2 }, (_, i) => [`login ${i}`, i + 1] as const)
+  const all = [...logoutsOf(2, (i) => `ann.${i}`), ...logoutsOf(3 * MAX_LOGOUTS, (i) => `bob.${i}`)]
   ended.add(all.slice(0, MAX_LOGOUTS))
-  t.false(ended.has('another', 1))
-  ended.add(all.slice(MAX_LOGOUTS))
-  t.is(ended.list.length, MAX_LOGOUTS + 1)
+  t.false(ended.has('bob.other', 1))
+  ended.add(all.slice(MAX_LOGOUTS, MAX_LOGOUTS + 1))
+  t.deepEqual([ended.has('bob.other', 2), ended.has('bob.other', 3)], [true, false])
+  ended.add([...all, ['eve.0', 1]])
+  t.is(ended.list.length, MAX_LOGOUTS)
+  t.true(all.every((one) => ended.has(...one)) && ended.has('eve.0', 1))
+  t.false(['ann', 'eve', 'kim'].some((user) => ended.has(`${user}.other`, 1)))
+  t.deepEqual(ended.missingIn(ended.list), [])
+})
+
+test('a list that is full of different users ends the earliest logins of all', (t) => {
+  const ended = new EndedLogins(() => 0)
+  const all = logoutsOf(MAX_LOGOUTS + 2, (i) => `user ${i}.login`)
+  for (const some of [all.slice(0, -1), all]) ended.add(some)
+  t.is(ended.list.length, MAX_LOGOUTS)
   t.true(all.every((one) => ended.has(...one)))
-  t.deepEqual([ended.has('another', 2), ended.has('another', 3)], [true, false])
+  t.deepEqual([ended.has('ann.other', 3), ended.has('ann.other', 4)], [true, false])
+})
+
+test('logouts count against one credential, whatever name its holder gives', (t) => {
+  const userOf = (claims: Claims) => loginIdOf('a.b.c', claims).split('.')[0]
+  t.is(userOf({ via: 'key', sub: 'ann' }), userOf({ via: 'key', sub: 'bob' }))
+  const kinds = [{}, { sub: 'bob' }, { groups: [] }, { via: 'token' }, { via: 'client' }, { via: 'key' }]
+  t.is(new Set(kinds.map((kind) => userOf({ sub: 'ann', ...kind }))).size, kinds.length)
 })
 
 test('an entry goes when its login has expired', (t) => {
