@@ -114,6 +114,12 @@ const OUTAGES: Readonly<Record<StoreFailureKind, readonly [one: string, many: st
   unreachable: ['does', 'do', 'not answer']
 }
 
+/** Says why a store cannot be used, without its address and its own words. */
+export function outageText(kind: StoreFailureKind): string {
+  const [one, , rest] = OUTAGES[kind]
+  return `the store ${one} ${rest}`
+}
+
 function outageTitle(subjects: readonly string[], _detail: string, values?: Values): string {
   const [one, many, rest] = OUTAGES[outageOf(values?.outage)]
   return `${they(subjects, one, many)} ${rest}`

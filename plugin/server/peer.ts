@@ -21,6 +21,7 @@ import { buildPeer } from '../backend/peer-parts.ts'
 import type { Config } from '../config/config.ts'
 import { warnOfIgnored } from '../config/ignored-options.ts'
 import { nodeConfig, PLAIN } from '../config/node-config.ts'
+import { outageText } from '../problems/kinds.ts'
 import { randomKey } from '../security/access/key-file.ts'
 import { Tunnels } from '../tunnels/tunnels.ts'
 import { createServer } from './http.ts'
@@ -65,8 +66,10 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     node.health.members.flatMap((one) => (one.up ? [] : `no link to ${one.name} at ${tunnels.tried(one)}`))
   const troubles = () => {
     const all = peer.troubles()
-    // Until it has joined, the node does not say that it waits for its store.
-    return all.length > 0 ? [...new Set([storage.failure?.message ?? [], all, failedLinks()].flat())] : []
+    // Until it has joined, the node does not say that it waits for its store. Anybody may read this, and the failure's
+    // message names the database, and perhaps its user.
+    const waits = storage.failure ? [outageText(storage.failure.kind)] : []
+    return all.length > 0 ? [...waits, ...all, ...failedLinks()] : []
   }
 
   let opening: Promise<void> | undefined

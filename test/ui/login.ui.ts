@@ -127,7 +127,7 @@ test.serial('a login outlasts a restart without the database, and a logout that 
   const second = new ServerProcess(t, start)
   await page
     .getByRole('alert')
-    .getByText(/This server is not ready.*ECONNREFUSED/)
+    .getByText(/This server is not ready.*the store does not answer/)
     .waitFor()
   const { page: other } = await open(t, link!, { locale: 'zh-CN' })
   await other.getByText(/会自动为你登录。 此服务器尚未就绪/).waitFor()

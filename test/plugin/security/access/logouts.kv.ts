@@ -35,7 +35,10 @@ test('a logout ends a login at both peers, and a restart or an outage ends none'
     t.deepEqual(answer.headers.getSetCookie(), [])
   }
   const reason = async () => ((await (await askLogin(url)).json()) as { error: string }).error
-  await eventually(async () => /not ready.*ECONNREFUSED/.test(await reason()), 'the answer says why')
+  await eventually(async () => /not ready.*the store does not answer/.test(await reason()), 'the answer says why')
+  const health = await (await fetch(`${url}/health`)).text()
+  t.regex(health, /the store does not answer/)
+  for (const text of [health, await reason()]) t.notRegex(text, new RegExp(`postgres|:${new URL(kv).port}`))
   t.is((await fetch(`${url}/api/v1/cluster`, { headers: bearer(TOKENS.viewer) })).status, 200)
   t.regex((await runCommand(['status', '--at', url])).join(), /ECONNREFUSED/)
   const { data: authorization } = (await (await askLogin(url, 'login')).json()) as { data: string }
