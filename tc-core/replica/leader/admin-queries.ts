@@ -106,9 +106,15 @@ export class AdminQueries {
   #fromState(question: Live, tell: (value: object) => void, fail: (error: unknown) => void): void {
     const { clock } = this.#options
     const until = clock.steady() + (('within' in question && question.within) || Number.POSITIVE_INFINITY)
-    const slices = answerQuestion({ ...this.#view, isLate: () => clock.steady() >= until }, question, clock.now())
-    if (!SliceScheduler.of(clock).add(() => this.#runSlice(slices, tell, fail)))
-      fail('too many questions at the same time: try again')
+    // The first slice is never late. It answers most questions in full, however long a busy process has let it wait.
+    let runs = 0
+    const isLate = () => runs > 1 && clock.steady() >= until
+    const slices = answerQuestion({ ...this.#view, isLate }, question, clock.now())
+    const run = () => {
+      runs++
+      return this.#runSlice(slices, tell, fail)
+    }
+    if (!SliceScheduler.of(clock).add(run)) fail('too many questions at the same time: try again')
   }
 
   #runSlice(slices: Sliced<object>, tell: (value: object) => void, fail: (error: unknown) => void): boolean {
