@@ -6,7 +6,6 @@ import { Webhook } from '../../../plugin/alerts/webhook.ts'
 import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { startApp } from '../../support/app.ts'
 import { TestClock } from '../../support/clock.ts'
-import { eventually } from '../../support/eventually.ts'
 import { silentLog } from '../../support/log.ts'
 import { Receiver } from '../alerts/receiver.ts'
 
@@ -48,8 +47,8 @@ test('an alert has none, and a name cannot add a line to it', async (t) => {
     source: { observe: () => ({ findings, isReporter: true, others: new Map() }) }
   })
   t.teardown(() => alerts.close())
-  clock.pass(10_000)
-  await eventually(() => receiver.received.length > 0, 'the alert')
+  // The clock must go on, or the webhook would pause for ever after a request that a busy machine has made too slow.
+  await clock.until(() => receiver.received.length > 0, 'the alert')
   const { title, text, subjects } = receiver.received[0]!.message
   t.notRegex(title!, UNSAFE)
   t.deepEqual(subjects, [ESCAPED])
