@@ -3,7 +3,7 @@
 import type { TransactionDetail } from '../../../tc-core/operator/operator.ts'
 
 /** How the client for Node.js begins the application data of an action. Other clients give their handlers no key. */
-const OWN_ENVELOPE = /^\{"actionContext":\{"actionName":"(?:[^"\\]|\\.)*"(?:,"input":|\})/
+const OWN_ENVELOPE = /^\{(?:"unseenCommit":true,)?"actionContext":\{"actionName":"(?:[^"\\]|\\.)*"(?:,"input":|\})/
 
 export function withActionKeys(transaction: TransactionDetail): TransactionDetail {
   const branchList = transaction.branchList.map((branch) =>

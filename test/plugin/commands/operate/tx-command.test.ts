@@ -2,7 +2,7 @@
 
 import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
-import { encodeInput } from '../../../../plugin/client/branches/input.ts'
+import { encodeInput, withProgress } from '../../../../plugin/client/branches/input.ts'
 import { BranchType } from '../../../../tc-core/wire/messages/codes.ts'
 import { runCommand } from '../../../support/command.ts'
 import { longTest } from '../../../support/long-test.ts'
@@ -162,6 +162,14 @@ test('a given-up transaction is marked, and shows the key of its action', async 
     ['trace', xid]
   ])
     t.regex((await run(args)).join('\n'), /Rollbacked \(given up\)/, args.join(' '))
+  t.true((await run(['show', xid])).includes(`key           ${xid}:${branchId} for ${RESOURCE}`))
+})
+
+test('a saga step or a message shows its key too', async (t) => {
+  const { api, run } = await start(t)
+  const { xid } = await api.client.begin('buy')
+  const data = withProgress(encodeInput('mail', 1, xid), { unseenCommit: true })
+  const { branchId } = await api.client.register(xid, RESOURCE, BranchType.TCC, '', data)
   t.true((await run(['show', xid])).includes(`key           ${xid}:${branchId} for ${RESOURCE}`))
 })
 
