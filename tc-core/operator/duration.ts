@@ -7,8 +7,9 @@ import type { BranchDetail, Timeline, TransactionEvent } from './operator.ts'
 
 /** What the rule needs of a transaction. */
 export type Course = Pick<Timeline, 'status' | 'events' | 'declared' | 'detailsLost'> & {
-  readonly branchList?: readonly Pick<BranchDetail, 'id' | 'mode'>[] | undefined
+  readonly branchList?: readonly Part[] | undefined
 }
+type Part = Pick<BranchDetail, 'id' | 'mode' | 'unseenCommit'>
 
 /** When its last leader has taken it over (Unix ms); 0 if one leader has seen it all. */
 export const takenOverAt = ({ events = [] }: Pick<Course, 'events'>): number =>
@@ -24,9 +25,11 @@ export const isOfEngine = ({ branchList }: Pick<Course, 'branchList'>): boolean 
 
 const isCommit = ({ status }: Course) => status === 'Committed' || status === 'AsyncCommitting'
 
-/** The caller of a commit does not wait for AT branches, which only delete their undo logs. */
+/** The caller of a commit waits neither for AT branches, which only delete their undo logs, nor for unseen commits. */
+const delaysCommit = (part: Part | undefined) => part?.mode !== 'AT' && !part?.unseenCommit
+
 function isAwaited(course: Course, { branch }: TransactionEvent): boolean {
-  return !isCommit(course) || course.branchList?.find(({ id }) => id === branch)?.mode !== 'AT'
+  return !isCommit(course) || delaysCommit(course.branchList?.find(({ id }) => id === branch))
 }
 
 /** An XA branch that its database does not know may have been finished long ago. */
@@ -44,7 +47,7 @@ export function isEndObserved(course: Course): boolean {
   // The log proves that nobody has finished a transaction that was waiting for an operator.
   const last = events.findLast(({ kind, at }) => at < since && (kind === 'failed' || kind === 'action'))
   const wasStopped = last?.kind === 'failed' || last?.text?.startsWith('pause ') === true
-  return wasStopped && (!isCommit(course) || course.branchList?.some(({ mode }) => mode !== 'AT') === true)
+  return wasStopped && (!isCommit(course) || course.branchList?.some(delaysCommit) === true)
 }
 
 /** When the caller of a commit had its answer; 0 if that is not known. */

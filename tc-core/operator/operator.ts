@@ -171,7 +171,7 @@ export type Searched = TypeOf<typeof SEARCHED>
 const optional = {
   labels: LABELS,
   match: MATCH,
-  duration: whole("Of an ended one: the time until its caller had the outcome, without AT's cleanup (ms)"),
+  duration: whole('Of an ended one: the time until its caller had the outcome, without later commits (ms)'),
   detailsLost: flag('A restart or failover has lost its duration, its times and its calls. Its outcome is certain'),
   stuckSince: time('Of a rollback that is or was stuck: its decision, or its begin if that time is lost'),
   failed: time('When phase two was given up; only in the stage failed'),
@@ -212,6 +212,7 @@ const branch = object(
     provider: orNull(
       text('Only if `client` has called a TCC action of another application: that one, or null if it is not known')
     ),
+    unseenCommit: flag('It is a saga step or a message whose commit the caller does not wait for'),
     callsLost: flag('An earlier leader may have called its RM, so `calls` is a lower bound'),
     key: text('Only for an action, saga step or message of the client for Node.js: the `key` that its handlers get')
   }

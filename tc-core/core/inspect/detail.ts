@@ -15,6 +15,7 @@ import { possibleActions } from '../operator/possible.ts'
 import { rowsOf } from '../operator/rows.ts'
 import { allBranches, isDone, isFailure, lastFailure, outcomeOf, statusOf } from '../step/branches.ts'
 import { directionOf } from '../step/direction.ts'
+import { isUnseen } from '../transactions/unseen-commits.ts'
 import { eventsOf } from './events.ts'
 import { type LeaderView, type Sliced, WorkBudget } from './leader-view.ts'
 import { type End, summaryOf } from './summary.ts'
@@ -88,7 +89,8 @@ function branchDetail(
     done,
     calls: callsOf(session, branch),
     called: !done && call ? call.open > 0 : false,
-    lastAnswer: lastAnswer(session, branch, decision)
+    lastAnswer: lastAnswer(session, branch, decision),
+    ...(isUnseen(branch) && { unseenCommit: true })
   }
 }
 

@@ -5,6 +5,7 @@ import { BranchType, GlobalStatus, modeName, statusName } from '../../wire/messa
 import type { Branch, Session } from '../model/global-session.ts'
 import { allBranches } from '../step/branches.ts'
 import { isDeclared } from '../step/logged-notes.ts'
+import { isUnseen } from '../transactions/unseen-commits.ts'
 import { eventsOf, type Takeover } from './events.ts'
 
 /** Null if the duration is not known. */
@@ -27,7 +28,8 @@ const isOfEngine = ({ branches, notes }: Session) => branches.some(isStep) || no
 /** What `answeredAt` finds in the events, without making them. */
 function awaitedUntil(branches: readonly Branch[]): number {
   let last = 0
-  for (const { branchType, until } of branches) if (branchType !== BranchType.AT && until > last) last = until
+  for (const branch of branches)
+    if (branch.until > last && branch.branchType !== BranchType.AT && !isUnseen(branch)) last = branch.until
   return last
 }
 
@@ -36,7 +38,11 @@ function ofInherited(takeover: Takeover, session: Session, status: number, now: 
   const course = {
     status: statusName(status),
     events: eventsOf(takeover, session, branches, { status, at: now }),
-    branchList: branches.map(({ branchId, branchType }) => ({ id: String(branchId), mode: modeName(branchType) })),
+    branchList: branches.map((one) => ({
+      id: String(one.branchId),
+      mode: modeName(one.branchType),
+      unseenCommit: isUnseen(one)
+    })),
     declared: isDeclared(session)
   }
   return durationOf(course, session.beginTime, now)

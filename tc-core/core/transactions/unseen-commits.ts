@@ -7,7 +7,7 @@ import { needsNoCommit } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 
-function isUnseen({ branchType, applicationData }: Branch): boolean {
+export function isUnseen({ branchType, applicationData }: Branch): boolean {
   return branchType === BranchType.TCC && hasUnseenCommit(applicationData)
 }
 

@@ -61,6 +61,17 @@ test('a phase two that a new leader has repeated gives a duration only if it can
   t.is(stored([{ kind: 'failed', at: 5_000 }, LEADER, DONE], {}, 'AT').duration, undefined)
 })
 
+test('a commit that the caller did not wait for gives no duration after a change of leader', (t) => {
+  for (const events of [
+    [LEADER, refusal(13_000)],
+    [action(5_000, 'pause'), LEADER]
+  ]) {
+    const detail = stored([...events, DONE])
+    const branchList = detail.branchList.map((branch) => ({ ...branch, unseenCommit: branch.id === 'pay' }))
+    t.like(detailIn(lineOf({ ...detail, branchList })), { duration: undefined, detailsLost: true })
+  }
+})
+
 test('nobody gets the time until the new leader has heard from a service', (t) => {
   t.deepEqual(shares(stored([LEADER, refusal(19_000), DONE])), { unknown: 12_000, pay: 8_000 })
   t.deepEqual(shares(stored([LEADER, absence(15_000), refusal(19_000), DONE])), { unknown: 15_000, pay: 5_000 })

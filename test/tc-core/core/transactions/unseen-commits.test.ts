@@ -1,5 +1,8 @@
 // The TM hears of its commit when only commits are left that its caller cannot see.
 import test from 'ava'
+import { detailOf } from '../../../../tc-core/core/inspect/detail.ts'
+import { measured } from '../../../../tc-core/core/inspect/measured.ts'
+import { detailIn, lineOf } from '../../../../tc-core/history/lines.ts'
 import { BranchStatus, BranchType, GlobalStatus } from '../../../../tc-core/wire/messages/codes.ts'
 import { Harness } from '../harness.ts'
 
@@ -46,6 +49,27 @@ for (const [kinds, expected] of Object.entries(CASES))
     }
     t.is(events.join(' '), expected)
     t.true(h.atRest && h.agrees)
+  })
+
+for (const kinds of Object.keys(CASES))
+  test(`the duration of "${kinds}" ends with the answer, in counts, pages and the history`, (t) => {
+    const { h, xid } = order(kinds)
+    const session = h.state.live(xid)!
+    h.pass(7)
+    let answeredAt = h.commit(xid) && h.now
+    while (h.calls.length > 0) {
+      h.pass(100)
+      if (h.answer(BranchStatus.PhaseTwo_Committed).length > 0) answeredAt = h.now
+    }
+    const { state, settings, conflicts } = h.fragment
+    const view = { state, settings, conflicts, since: 0, inherited: 0 }
+    const detail = detailOf(view, session, { status: GlobalStatus.Committed, at: h.now }).next().value!
+    const shown = [
+      measured(view, session, GlobalStatus.Committed, h.now),
+      detail.duration,
+      detailIn(lineOf(detail)).duration
+    ]
+    t.deepEqual(shown, Array(3).fill(answeredAt! - session.beginTime))
   })
 
 test('after the answer the status is still Committing, and a new leader makes the last calls', (t) => {
