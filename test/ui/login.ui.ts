@@ -130,7 +130,7 @@ test.serial('a login outlasts a restart without the database, and a logout that 
     .getByText(/This server is not ready.*the store does not answer/)
     .waitFor()
   const { page: other } = await open(t, link!, { locale: 'zh-CN' })
-  await other.getByText(/会自动为你登录。 此服务器尚未就绪/).waitFor()
+  await other.getByText(/会自动为你登录。 此服务器尚未就绪.*存储没有响应；[^a-z]+$/).waitFor()
   await database.start()
   await second.ready()
   await page.getByText('No problems').waitFor()

@@ -65,6 +65,8 @@ export const en = {
   'login.later': 'Try again in a moment.',
   'login.linkWaits': 'The link logs you in as soon as the server can check it.',
   'server.notReady': 'This server is not ready, and cannot check logins before it has read its store: {rest}',
+  'server.storeSilent': 'the store does not answer; {rest}',
+  'server.notJoinedAnd': 'the node has not joined the cluster yet; {rest}',
   'server.seeLog': 'its log says why',
   'login.user': 'Username',
   'login.password': 'Password',

@@ -65,6 +65,8 @@ export const zh = {
   'login.later': '请稍后重试。',
   'login.linkWaits': '服务器能够验证此链接后，会自动为你登录。',
   'server.notReady': '此服务器尚未就绪，读取存储之前无法验证登录：{rest}',
+  'server.storeSilent': '存储没有响应；{rest}',
+  'server.notJoinedAnd': '节点尚未加入集群；{rest}',
   'server.seeLog': '原因见其日志',
   'login.user': '用户',
   'login.password': '密码',
