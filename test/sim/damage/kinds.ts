@@ -47,8 +47,9 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   repaired: { ...planted('meta}:repaired', { at: 1, xids: [] }), only: 'sql' },
   probe: planted('meta}:probe:1', '7:1'),
   restoring: planted('meta}:restoring', 'restoring 1 2'),
-  // Only parts outside the simulator read these two, so this shows no more than that nodes do without them.
+  // Only parts outside the simulator read these three, so this shows no more than that nodes do without them.
   contact: planted('contact}:1', { token: 't', addresses: ['10.1.0.1:8091'] }),
+  logouts: planted('meta}:logouts', [['login', 1]]),
   folder: planted('folder}:alive', 1)
 }
 
