@@ -221,5 +221,8 @@ test.serial('six hours are read every four minutes, but soon after a failed or i
   await page.getByText('lost-node').waitFor({ state: 'detached' })
   await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
   t.is(await readsAfter(120_000), 3)
-  t.is(await readsAfter(130_000), 4)
+  // In small steps, because a request whose answer the clock overtakes times out, and is repeated soon.
+  let reads: unknown = 3
+  for (let waited = 0; reads === 3 && waited < 130_000; waited += 2_000) reads = await readsAfter(2_000)
+  t.is(reads, 4)
 })
