@@ -79,6 +79,8 @@ export function tracesAt(port: number) {
   return {
     get,
     trace,
+    record: async (xid: string) =>
+      (await (await fetch(`http://127.0.0.1:${port}/api/v1/transactions/${xid}`)).json()) as { duration?: number },
     dashboard: async (query = '') => (await (await get(`?${query}`)).json()) as Dashboard,
     /** Waits for the span of the transaction, which is the last one. */
     async ended(xid: string) {

@@ -194,6 +194,9 @@ function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): Trans
   const durations = counts.reports.flatMap(({ names }) => names.map(({ slowest }) => slowest[0]?.[0] ?? 0))
   const period = { from: Math.floor(counts.from - durations.reduce((a, b) => Math.max(a, b), 0)), to: counts.to }
   if (!name && !application && !minMs) return period
+  const longEnough = minMs ? { olderThan: Math.floor(minMs) } : {}
+  // An estimate may lack a name or a minute that has a fitting transaction.
+  if (counts.reports.some(({ isEstimate }) => isEstimate)) return { ...period, ...longEnough }
   const isWanted = (tally: Tally) => tally.outcome === (outcome ?? tally.outcome)
   const tallies = counts.reports.flatMap(({ names }) => names.filter(isWanted))
   if (outcome && tallies.length === 0) return searchOf(filter, counts)
@@ -208,7 +211,7 @@ function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): Trans
   if (times.length > 0)
     period.to = Math.min(period.to, times.reduce((a, b) => Math.max(a, b)) + counts.step + MINUTE_MS)
   const named = tallies.length === 0 && name ? { name } : only('name')
-  return { ...period, ...named, ...only('application'), ...(minMs && { olderThan: Math.floor(minMs) }) }
+  return { ...period, ...named, ...only('application'), ...longEnough }
 }
 
 async function liveOf(

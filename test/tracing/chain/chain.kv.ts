@@ -128,8 +128,10 @@ test('a rollback names the service that refused and its code, in the ranking, th
     const { kind, service } = fault!
     const own = kind === 'constraint' ? /check violation/ : /CARD_DECLINED/
     const code = modes[service] === 'http' ? /\b(402|500)\b/ : own
-    const period = `from=${Math.floor(trace.start)}&to=${Math.ceil(trace.start + trace.ms!)}`
-    const { causes, rolledBack } = await chain.api.dashboard(period)
+    // The shortest period is a minute, which has more rollbacks and causes than a page shows.
+    const { duration } = await chain.api.record(xid)
+    const alike = `minMs=${duration}&maxMs=${duration}`
+    const { causes, rolledBack } = await chain.api.dashboard(`from=${Math.floor(trace.start)}&${alike}`)
     await eventually(() => rootOf(xid) !== undefined, 'the span of a rollback')
     const { 'seata.cause.reason': reason, 'seata.application.id': launcher } = rootOf(xid)!.attributes
     const ranked = causes.items.find(({ subject }) => subject === reason)
