@@ -81,8 +81,7 @@ export class JavaApplication {
   }
 
   serves(client: Client, resources: readonly string[]): void {
-    let served = this.#clients.get(client)
-    if (!served) this.#clients.set(client, (served = new Set()))
+    const served = this.#clients.getOrInsert(client, new Set())
     for (const resource of resources) {
       if (served.has(resource)) continue
       served.add(resource)

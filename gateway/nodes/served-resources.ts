@@ -12,8 +12,7 @@ export class ServedResources {
   readonly #byClient = new Map<string, ResourceList>()
 
   add(clientId: string, resourceIds: readonly string[]): LinkFrame {
-    let resources = this.#byClient.get(clientId)
-    if (!resources) this.#byClient.set(clientId, (resources = new ResourceList()))
+    const resources = this.#byClient.getOrInsertComputed(clientId, () => new ResourceList())
     resources.add(resourceIds)
     return { type: RmServes.code, clientId, resourceIds: resourceIds.join() }
   }

@@ -21,7 +21,7 @@ export class Outages {
     if (isServed) {
       this.#served.add(fragment)
       this.#since.delete(fragment)
-    } else if (this.#served.has(fragment) && !this.#since.has(fragment)) this.#since.set(fragment, now)
+    } else if (this.#served.has(fragment)) this.#since.getOrInsert(fragment, now)
   }
 
   /** Outages that go on are timed from their next observation. */

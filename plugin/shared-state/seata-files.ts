@@ -28,7 +28,7 @@ export async function unfinishedIn(log: string): Promise<bigint[]> {
   for (const file of [`${log}.1`, log].filter(existsSync))
     for await (const record of recordsIn(file)) {
       const [id, branch, kind] = [record.readBigInt64BE(0), record.readBigInt64BE(8), record.at(-1)]
-      if (kind === BRANCH_ADD) branches.set(id, (branches.get(id) ?? new Set<bigint>()).add(branch))
+      if (kind === BRANCH_ADD) branches.getOrInsert(id, new Set()).add(branch)
       if (kind === BRANCH_REMOVE) branches.get(id)?.delete(branch)
       if (kind === GLOBAL_REMOVE || branches.get(id)?.size === 0) branches.delete(id)
     }

@@ -27,14 +27,13 @@ function readPage(page: string, metrics: Map<string, Metric>): void {
     if (line === '' || line === END) continue
     if (!line.startsWith('#')) {
       const series = SERIES.exec(line)![0]
-      if (!metric!.samples.has(series)) metric!.samples.set(series, line)
+      metric!.samples.getOrInsert(series, line)
       continue
     }
     const described = line.split(' ', 3)[2]!
     if (described !== name) {
       name = described
-      metric = metrics.get(name)
-      if (!metric) metrics.set(name, (metric = { description: new Set(), samples: new Map() }))
+      metric = metrics.getOrInsertComputed(name, () => ({ description: new Set(), samples: new Map() }))
     }
     metric!.description.add(line)
   }

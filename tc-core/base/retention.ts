@@ -22,9 +22,7 @@ export class Retention {
 
   /** Returns the instance of this process, which watches the clock from the first call on. */
   static of(clock: Clocks): Retention {
-    let retention = Retention.#all.get(clock)
-    if (!retention) Retention.#all.set(clock, (retention = new Retention(clock)))
-    return retention
+    return Retention.#all.getOrInsertComputed(clock, () => new Retention(clock))
   }
 
   /** What is older than this time may be deleted (Unix ms); 0 while the clock is in doubt. */

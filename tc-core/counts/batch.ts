@@ -28,9 +28,7 @@ export class Batch {
       if (!this.#others.has(minute)) this.#others.set(minute, new Batch(at))
       return this.#others.get(minute)!.tallyOf(key, at)
     }
-    let tally = this.#tallies.get(key)
-    if (!tally) this.#tallies.set(key, (tally = newTally(key)))
-    return tally
+    return this.#tallies.getOrInsertComputed(key, newTally)
   }
 
   /** One for each minute. */

@@ -21,8 +21,7 @@ export class TurnLimit {
   constructor(clock: Clock, resume: () => void) {
     this.#clock = clock
     this.#resume = resume
-    this.#process = TurnLimit.#processes.get(clock) ?? { behind: 0 }
-    TurnLimit.#processes.set(clock, this.#process)
+    this.#process = TurnLimit.#processes.getOrInsert(clock, { behind: 0 })
   }
 
   /** To be called for each frame. */

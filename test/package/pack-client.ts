@@ -1,6 +1,6 @@
 // `npm run pack:client [FOLDER]`: writes fastify-seata-client-VERSION.tgz to the folder, by default the current one.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -8,11 +8,7 @@ import { NPM } from '../../.ci/npm.js'
 import { buildClientPackage } from './client-package.ts'
 
 const [destination = '.'] = parseArgs({ allowPositionals: true }).positionals
-const folder = mkdtempSync(join(tmpdir(), 'seata-client-'))
-try {
-  buildClientPackage(folder)
-  const [npm, ...args] = [...NPM, 'pack', '--loglevel', 'error', '--pack-destination', resolve(destination)]
-  execFileSync(npm, args, { cwd: folder, stdio: 'inherit' })
-} finally {
-  rmSync(folder, { recursive: true, force: true })
-}
+using folder = mkdtempDisposableSync(join(tmpdir(), 'seata-client-'))
+buildClientPackage(folder.path)
+const [npm, ...args] = [...NPM, 'pack', '--loglevel', 'error', '--pack-destination', resolve(destination)]
+execFileSync(npm, args, { cwd: folder.path, stdio: 'inherit' })

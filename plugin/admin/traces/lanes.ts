@@ -16,10 +16,7 @@ export function lanesOf(caller: string, nodes: readonly SpanNode[], path: readon
   const root = nodes[0]!
   const offset = (at: number) => Math.max(0, Math.round((at - root.start) * 1000) / 1000)
   const lanes = new Map<string, ReturnType<typeof newLane>>()
-  const laneOf = (service: string) => {
-    if (!lanes.has(service)) lanes.set(service, newLane(service))
-    return lanes.get(service)!
-  }
+  const laneOf = (service: string) => lanes.getOrInsertComputed(service, newLane)
   const barOf = (phase: Bar['phase'], kind: Bar['kind'], from: number, to: number, span?: SpanNode): Bar => {
     const resource = textOf(span, Attribute.Resource)
     return { phase, kind, from: offset(from), to: offset(to), resource, error: kind === 'rm' ? errorOf(span) : '' }

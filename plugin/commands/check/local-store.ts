@@ -89,12 +89,8 @@ function isNew({ kv, join: others }: Config): boolean {
 }
 
 async function isEmptyOrMarked(path: string, mark: Buffer): Promise<boolean> {
-  const file = await open(path)
-  try {
-    if (!(await file.stat()).isFile()) return false
-    const { bytesRead, buffer } = await file.read(Buffer.alloc(HEAD_BYTES))
-    return bytesRead === 0 || buffer.includes(mark)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path)
+  if (!(await file.stat()).isFile()) return false
+  const { bytesRead, buffer } = await file.read(Buffer.alloc(HEAD_BYTES))
+  return bytesRead === 0 || buffer.includes(mark)
 }

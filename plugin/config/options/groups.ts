@@ -101,6 +101,6 @@ export function grouped(options: readonly Option[]): Map<Option, string> {
   const headings = new Map<Option, string>()
   for (const [heading, keys] of Object.entries(GROUPS))
     for (const option of keys.flatMap((key) => options.filter((one) => one.key === key))) headings.set(option, heading)
-  for (const option of options) if (!headings.has(option)) headings.set(option, 'Other options')
+  for (const option of options) headings.getOrInsert(option, 'Other options')
   return headings
 }

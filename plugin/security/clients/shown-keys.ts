@@ -76,8 +76,7 @@ export class ShownKeys {
     this.delete(tm)
     if (key === null) return
     const place = placeOf(applicationId, tm.ip)
-    let here = this.#tms.get(place)
-    if (!here) this.#tms.set(place, (here = new Map()))
+    const here = this.#tms.getOrInsert(place, new Map())
     here.set(tm, key)
     this.#places.set(tm, place)
     this.#shared = null

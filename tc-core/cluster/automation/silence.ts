@@ -24,7 +24,7 @@ export class Silence {
         this.#since.delete(name)
         continue
       }
-      if (!this.#since.has(name)) this.#since.set(name, now)
+      this.#since.getOrInsert(name, now)
       // A transient node has to be removed, also after it was replaced.
       const matters = isTransient(name) || (isWatched && role === 'member')
       if (!isMember || !matters) continue

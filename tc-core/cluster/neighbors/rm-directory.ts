@@ -57,10 +57,8 @@ export class RmDirectory {
   }
 
   serves(gateway: CallTarget, clientId: string, resourceIds: readonly string[]): void {
-    let rms = this.#served.get(gateway)
-    if (!rms) this.#served.set(gateway, (rms = new Map()))
-    let rm = rms.get(clientId)
-    if (!rm) rms.set(clientId, (rm = new ServedResources(gateway, clientId)))
+    const rms = this.#served.getOrInsertComputed(gateway, () => new Map())
+    const rm = rms.getOrInsertComputed(clientId, () => new ServedResources(gateway, clientId))
     this.#rms.add(rm, resourceIds)
   }
 

@@ -28,7 +28,7 @@ export function untimedLines(transactions: readonly Untimed[]): string[] {
   const keyOf = (key: Key, max = MAX_TALLIES): Key => {
     const id = JSON.stringify(key)
     if (!keys.has(id) && keys.size >= max) return keyOf({ ...key, ...REST }, Number.POSITIVE_INFINITY)
-    return keys.get(id) ?? keys.set(id, key).get(id)!
+    return keys.getOrInsert(id, key)
   }
   let batch: Batch | undefined
   for (const { session, outcome, at: ended } of transactions) {

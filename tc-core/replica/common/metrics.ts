@@ -253,8 +253,7 @@ export class NodeMetrics {
 
   /** Wraps the store and measures its calls. */
   measured(storage: Storage, store = 0): Storage {
-    const calls = this.#stores.get(store) ?? new StoreCalls()
-    this.#stores.set(store, calls)
+    const calls = this.#stores.getOrInsertComputed(store, () => new StoreCalls())
     return new MeasuredStorage(storage, (operation, call) => calls.time(operation, call))
   }
 

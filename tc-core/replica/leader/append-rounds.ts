@@ -55,9 +55,7 @@ export class AppendRounds {
   /** Returns the instance that all leaders of an embedded store share, or a new instance if the store is remote. */
   static of(storage: Pick<Storage, 'profile'>, clock: Clock): AppendRounds {
     if (!storage.profile.embedded) return new AppendRounds(clock, false)
-    let common = AppendRounds.#common.get(storage)
-    if (!common) AppendRounds.#common.set(storage, (common = new AppendRounds(clock, true)))
-    return common
+    return AppendRounds.#common.getOrInsertComputed(storage, () => new AppendRounds(clock, true))
   }
 
   /** A request or an RM's answer has arrived. */

@@ -24,9 +24,7 @@ export class SliceScheduler {
 
   /** Returns the scheduler of this process, which is identified by its clock. */
   static of(clock: Clock): SliceScheduler {
-    let scheduler = SliceScheduler.#all.get(clock)
-    if (!scheduler) SliceScheduler.#all.set(clock, (scheduler = new SliceScheduler(clock)))
-    return scheduler
+    return SliceScheduler.#all.getOrInsertComputed(clock, () => new SliceScheduler(clock))
   }
 
   /** Returns false if there is too much work. */

@@ -27,9 +27,7 @@ export class StoreBudget {
    * @param nodes how many nodes share the store
    */
   static of(storage: object, clock: Clock, nodes?: () => number): StoreBudget {
-    let budget = StoreBudget.#all.get(storage)
-    if (!budget) StoreBudget.#all.set(storage, (budget = new StoreBudget(clock, nodes)))
-    return budget
+    return StoreBudget.#all.getOrInsertComputed(storage, () => new StoreBudget(clock, nodes))
   }
 
   /**

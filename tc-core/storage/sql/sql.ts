@@ -152,8 +152,7 @@ class SqlStorage implements Storage {
   }
 
   lane(name: string): Lane {
-    const queue = this.#queues.get(name) ?? new LaneQueue()
-    this.#queues.set(name, queue)
+    const queue = this.#queues.getOrInsertComputed(name, () => new LaneQueue())
     const { writes } = this.#channels
     const inOrder = async <T>(kind: Kind, work: () => Promise<T>) => {
       await queue.enter(kind)

@@ -19,11 +19,7 @@ export function missesRestart(version: string): boolean {
  */
 export function withoutRestart<T>(path: string, checkpoint: () => T, version = process.versions.sqlite ?? ''): T {
   if (!missesRestart(version)) return checkpoint()
-  const reader = new DatabaseSync(path, { readOnly: true })
-  try {
-    reader.exec(`PRAGMA busy_timeout = ${BUSY_MS}; BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1`)
-    return checkpoint()
-  } finally {
-    reader.close()
-  }
+  using reader = new DatabaseSync(path, { readOnly: true })
+  reader.exec(`PRAGMA busy_timeout = ${BUSY_MS}; BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1`)
+  return checkpoint()
 }
