@@ -13,9 +13,11 @@ export type SeataErrorCode =
   | 'SEATA_ROLLBACK_ONLY'
   | 'SEATA_TIMEOUT'
   | 'SEATA_LOCK_CONFLICT'
+  /** A pool in XA mode has had no free connection for too long. */
+  | 'SEATA_POOL_FULL'
   | 'SEATA_TRANSACTION_ENDED'
   | 'SEATA_NO_TRANSACTION'
-  /** The propagation `never` found a transaction. */
+  /** The propagation `never`, or the `send` of a message, found a transaction. */
   | 'SEATA_IN_TRANSACTION'
   | 'SEATA_NOT_LAUNCHER'
   /** A request comes from inside a transaction that it cannot join, so its work would outlast a rollback. */
@@ -42,7 +44,7 @@ export type SeataErrorCode =
   | 'SEATA_AT_UNAVAILABLE'
   /** The database is not set up for XA, or cannot be reached. */
   | 'SEATA_XA_UNAVAILABLE'
-  /** A statement would control a local transaction in a way that a wrapped pool cannot follow. */
+  /** The client cannot give a statement its usual meaning in a global transaction. */
   | 'SEATA_STATEMENT_UNSUPPORTED'
   /** The client has closed a connection that was not released when its transaction had failed. */
   | 'SEATA_CONNECTION_TAKEN_BACK'
@@ -55,6 +57,8 @@ export type SeataErrorCode =
   | 'SEATA_CLIENT_CLOSED'
   | 'SEATA_XID_INVALID'
   | 'SEATA_OPTION_INVALID'
+  /** A driver, a plugin or the runtime lacks something on which a protection relies. */
+  | 'SEATA_DEPENDENCY_UNSUPPORTED'
 
 export type Outcome = 'committed' | 'rolledBack' | 'unknown'
 
@@ -93,9 +97,8 @@ export function invalidOption(name: string, expected: string): SeataError {
   return new SeataError('SEATA_OPTION_INVALID', `${name} must be ${expected}`)
 }
 
-/** For `assertBorrowed`. */
 export function unsupportedVersion(text: string): SeataError {
-  return new SeataError('SEATA_OPTION_INVALID', text)
+  return new SeataError('SEATA_DEPENDENCY_UNSUPPORTED', text)
 }
 
 export function clientClosed(xid?: string): SeataError {

@@ -76,5 +76,5 @@ export function refuseBypass(request: UndiciRequest, transaction: ManagedTransac
   for (const [name, value] of Object.entries(xidHeaders(xid))) request.addHeader(name, value)
   if (READ_METHODS.includes(request.method)) return
   const message = `this call to ${request.origin} needs Node.js: on Bun, ${ON_BUN}`
-  transaction.forbidCommit(new SeataError('SEATA_OPTION_INVALID', message, { xid }))
+  transaction.forbidCommit(new SeataError('SEATA_DEPENDENCY_UNSUPPORTED', message, { xid }))
 }

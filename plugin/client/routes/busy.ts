@@ -1,4 +1,4 @@
-// Answers 503 with Retry-After if a request has failed only because a row was taken, or no coordinator answered.
+// Answers 503 with Retry-After if a request has failed only because a row or pool was taken, or no coordinator answered.
 
 import type { FastifyReply } from 'fastify'
 import { WRAPPED } from '../common/reasons.ts'
@@ -6,7 +6,7 @@ import { isConflict } from '../databases/lock-waits.ts'
 import { followsOutsideWrite } from '../transactions/transaction-manager.ts'
 import { removeHeader, withStatus } from './response.ts'
 
-const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_UNAVAILABLE']
+const TEMPORARY: readonly unknown[] = ['SEATA_LOCK_CONFLICT', 'SEATA_POOL_FULL', 'SEATA_UNAVAILABLE']
 const REFUSALS: readonly unknown[] = ['SEATA_STATEMENT_UNSUPPORTED', 'SEATA_LOCAL_TRANSACTION_LOST']
 /**
  * SQLSTATE of lost connections, standbys, timeouts, conflicts, exhausted resources, and MySQL's unclassified errors.
@@ -38,8 +38,8 @@ export function inviteRetry(reply: FastifyReply): void {
 }
 
 /**
- * Whether the error, or one that it wraps, is a lock conflict or an unreachable coordinator. The limit on the depth
- * ends cycles.
+ * Whether the error, or one that it wraps, is a lock conflict, a full pool or an unreachable coordinator. The limit
+ * on the depth ends cycles.
  */
 export function isTemporary(error: unknown, depth = 5): boolean {
   if (typeof error !== 'object' || error === null || depth < 0) return false

@@ -3,7 +3,7 @@
 import { Socket } from 'node:net'
 import { context, propagation, trace } from '@opentelemetry/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest, HookHandlerDoneFunction, RouteOptions } from 'fastify'
-import { hasCode, invalidOption, SeataError, type SeataErrorCode } from '../common/errors.ts'
+import { hasCode, invalidOption, SeataError, type SeataErrorCode, unsupportedVersion } from '../common/errors.ts'
 import { checkKeys } from '../common/options.ts'
 import { withReason } from '../common/reasons.ts'
 import type { ClientParts } from '../instance/client.ts'
@@ -287,7 +287,7 @@ function addHooks(scope: FastifyInstance, route: RouteOptions, asked: RouteTrans
     })
     if (isProxy) return noticeReads(scope, route, checkForProxy(asked), services)
     if (scope.pluginName.startsWith('@fastify/http-proxy'))
-      throw invalidOption('@fastify/http-proxy', 'of version 11.2 or later to pass the XID to its upstream')
+      throw unsupportedVersion('@fastify/http-proxy must be of version 11.2 or later to pass the XID to its upstream')
   })
 }
 

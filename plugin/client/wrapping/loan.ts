@@ -9,7 +9,7 @@
 // - The borrower has had one turn of the event loop to react, and has no statement running.
 // From then on, nothing that the borrower does reaches the connection or the pool.
 import { setImmediate } from 'node:timers/promises'
-import { hasCode, SeataError } from '../common/errors.ts'
+import { SeataError } from '../common/errors.ts'
 import type { WriteBan } from '../common/write-ban.ts'
 import type { Dialect } from '../databases/database.ts'
 import { readSql } from '../databases/sql/sql.ts'
@@ -138,7 +138,7 @@ export class Loan implements Interceptor {
   /** Takes the connection back in due course, unless its borrower goes on or releases it. */
   async noteRefusal(refusal: SeataError): Promise<void> {
     const transaction = this.#transaction!
-    const isConflict = hasCode(refusal, 'SEATA_LOCK_CONFLICT')
+    const isConflict = kindOf(refusal) === 'conflict'
     if (isConflict) loans.get(transaction)!.conflict.delete(this)
     else this.#leaveLoans()
     this.#refusal = refusal
@@ -181,6 +181,10 @@ export function watched<T>(transaction: ManagedTransaction | undefined, result: 
 /** A refusal concerns all connections of its transaction, because the error passes through the code that holds them. */
 export function noteFailure(transaction: ManagedTransaction | undefined, error: unknown): void {
   if (!transaction || !(error instanceof SeataError)) return
-  const kind = error.code === 'SEATA_LOCK_CONFLICT' ? 'conflict' : 'refusal'
-  for (const loan of loans.get(transaction.outermost)?.[kind] ?? []) void loan.noteRefusal(error)
+  for (const loan of loans.get(transaction.outermost)?.[kindOf(error)] ?? []) void loan.noteRefusal(error)
+}
+
+/** After a conflict, the transaction can go on. */
+function kindOf({ code }: SeataError): 'conflict' | 'refusal' {
+  return code === 'SEATA_LOCK_CONFLICT' || code === 'SEATA_POOL_FULL' ? 'conflict' : 'refusal'
 }

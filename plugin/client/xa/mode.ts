@@ -175,7 +175,7 @@ export class XaMode implements Mode, Branches {
     try {
       const link = await withDeadline(this.#parts.clock, WAIT_TIMEOUT_MS, shared.link, () => {
         const text = `no connection became free within ${WAIT_TIMEOUT_MS} ms in ${this.#fullPool}: the pool is too small, or its users wait for a row`
-        throw new SeataError('SEATA_LOCK_CONFLICT', text, { xid: this.current()?.xid })
+        throw new SeataError('SEATA_POOL_FULL', text, { xid: this.current()?.xid })
       })
       return { connection: link.connection, interceptor: new XaConnection(link, this, shared) }
     } finally {

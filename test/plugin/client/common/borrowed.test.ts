@@ -8,7 +8,10 @@ import { checkDriver } from '../../../../plugin/client/wrapping/wrappers.ts'
 import { startApp } from '../../../support/app.ts'
 import { startClient } from '../../../support/node-client.ts'
 
-const lacks = (name: string) => ({ code: 'SEATA_OPTION_INVALID', message: new RegExp(`lacks ${name}, which is`) })
+const lacks = (name: string) => ({
+  code: 'SEATA_DEPENDENCY_UNSUPPORTED',
+  message: new RegExp(`lacks ${name}, which is`)
+})
 
 /** Hides a member, wherever the object has it from. */
 const without = <T extends object>(object: T, name: string): T =>

@@ -213,7 +213,10 @@ test.serial('a proxy that is too old to pass the XID on stops the start', async 
   const proxy = (await loader('http-proxy-11-1'))('http-proxy-11-1')
   const { app } = await createService(t, server())
   app.register(proxy, app.seata.proxied({ upstream: (await startCallee(t)).origin }, { commitIf: 'status' }))
-  await t.throwsAsync(async () => void (await app.ready()), { code: 'SEATA_OPTION_INVALID', message: /11\.2 or later/ })
+  await t.throwsAsync(async () => void (await app.ready()), {
+    code: 'SEATA_DEPENDENCY_UNSUPPORTED',
+    message: /11\.2 or later/
+  })
 })
 
 longTest('an app can bundle the client with webpack', async (t) => {

@@ -4,6 +4,7 @@ import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import type { Branch, Resource } from '../../../../plugin/client/connection/resource.ts'
 import { type ClientOptions, migrate, type XaOptions } from '../../../../plugin/client/index.ts'
+import type { Runtime } from '../../../../tc-core/base/runtime.ts'
 import { Outbox } from '../../../../tc-core/replica/leader/outbox.ts'
 import { eventually, PATIENCE_MS } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
@@ -27,7 +28,7 @@ export function recordOnlyWhenAwaited(t: ExecutionContext): () => number {
   return () => next.calls.filter(({ result }) => result?.replies.length).length
 }
 
-type ServiceOptions = XaOptions & { size?: number; port?: number; client?: Partial<ClientOptions> }
+type ServiceOptions = XaOptions & { size?: number; port?: number; client?: Partial<ClientOptions>; runtime?: Runtime }
 
 function extend(t: ExecutionContext, database: AtDatabase) {
   const { sql, dialect } = database
@@ -41,9 +42,9 @@ function extend(t: ExecutionContext, database: AtDatabase) {
     stock: async () => (await sql('SELECT free FROM stock ORDER BY id')).map(({ free }) => free),
     prepared: async () => (await sql(PREPARED[dialect])).length,
     blocked: (count = 1) => eventually(async () => (await sql(waiters)).length >= count, 'the wait for a row'),
-    async service({ size, port = database.port, client: ofClient, ...options }: ServiceOptions = {}) {
+    async service({ size, port = database.port, client: ofClient, runtime, ...options }: ServiceOptions = {}) {
       const plain = database.pool(size)
-      const client = await startClient(t, port, ofClient)
+      const client = await startClient(t, port, ofClient, runtime && { runtime })
       const { api, resources, transactions } = client
       const { declare, register } = resources
       const [declared, branches]: [Resource[], Branch[]] = [[], []]

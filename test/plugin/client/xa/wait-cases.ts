@@ -1,6 +1,8 @@
 // Requests that want the rows of XA branches.
 import { mock } from 'node:test'
+import { WAIT_TIMEOUT_MS } from '../../../../plugin/client/databases/database.ts'
 import { Databases } from '../../../../plugin/client/databases/databases.ts'
+import { isTemporary } from '../../../../plugin/client/routes/busy.ts'
 import { systemRuntime } from '../../../../tc-core/base/runtime.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { declareResource } from '../../../support/node-client.ts'
@@ -162,6 +164,19 @@ xaTest('a joined action gets a connection while launchers hold the pool and its 
   hasAnswer.resolve()
   await Promise.all([holder, queued, transactions.requests.commit(xid)])
   t.deepEqual(await database.entries(), [1, 2])
+})
+
+xaTest('a wait for a full pool ends with a code of its own, which invites a retry', async (t, { service }) => {
+  const timer = (ms: number, fire: () => void) => systemRuntime.timer(ms === WAIT_TIMEOUT_MS ? 0 : ms, fire)
+  const client = { requestTimeout: 600_000, commitTimeout: 600_000 }
+  const { pool, plain, commit } = await service({ size: 1, client, runtime: { ...systemRuntime, timer } })
+  const taken = await (plain.connect ?? plain.getConnection).call(plain)
+  const error = await t.throwsAsync(
+    commit(() => pool.query(take(1))),
+    { code: 'SEATA_POOL_FULL' }
+  )
+  taken.release()
+  t.true(isTemporary(error))
 })
 
 xaTest('an error that a full pool has caused names the pool', async (t, { service, dialect }) => {
