@@ -11,6 +11,7 @@ test.after.always(closeBrowser)
 
 test('the demo prints the address of its traces, which show its problems', async (t) => {
   const [npm, ...args] = commandsOf('README.md')
+    .flatMap((line) => line.split(' && '))
     .find((command) => command.includes('demo'))!
     .split(' ')
   const demo = spawn(npm!, args, { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] })
