@@ -18,8 +18,11 @@ export interface Session extends Queries {
 }
 
 export interface Connection extends Session {
-  /** @param first is sent before `work`, and on PostgreSQL in the same round trip as the BEGIN */
-  transaction<T>(work: () => Promise<T>, first?: Statement): Promise<T>
+  /**
+   * @param first is sent before `work`, which gets its number of changed rows. On PostgreSQL, it shares the round trip
+   * of the BEGIN
+   */
+  transaction<T>(work: (changed: number) => Promise<T>, first?: Statement): Promise<T>
   /** Closes the socket, without waiting for the server. */
   destroy(): void
   release(): void
@@ -113,8 +116,8 @@ export class Database implements Queries {
   }
 
   /** Resolves only if all that `work` did is committed. If it rejects, the commit may have happened nevertheless. */
-  transaction<T>(work: (session: Session) => Promise<T>, first?: Statement): Promise<T> {
-    return this.withConnection((connection) => connection.transaction(() => work(connection), first))
+  transaction<T>(work: (session: Session, changed: number) => Promise<T>, first?: Statement): Promise<T> {
+    return this.withConnection((connection) => connection.transaction((changed) => work(connection, changed), first))
   }
 
   query(sql: string, values?: Values): Promise<unknown[][]> {

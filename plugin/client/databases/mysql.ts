@@ -148,11 +148,14 @@ function connectionOf(client: PromiseConnection): Connection {
     })
     return result
   }
+  const change: Connection['change'] = async (sql, values) =>
+    ((await send(sql, values)) as { affectedRows: number }).affectedRows
   return {
     client,
     query: (sql, values) => send(sql, values).then((rows) => (Array.isArray(rows) ? rows : [])),
-    change: async (sql, values) => ((await send(sql, values)) as { affectedRows: number }).affectedRows,
-    transaction: (work, first) => transaction(client, first ? () => send(first.sql, first.values).then(work) : work),
+    change,
+    transaction: (work, first) =>
+      transaction(client, async () => work(first ? await change(first.sql, first.values) : 0)),
     destroy: () => destroy(client.connection),
     closeAtRelease: () => void (mustClose = true),
     release: () => (mustClose ? client.destroy() : client.release())

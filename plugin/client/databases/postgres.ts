@@ -149,8 +149,8 @@ function connectionOf(client: PgClient): Connection {
     change: async (sql, values) => (await send(sql, values)).rowCount ?? 0,
     async transaction(work, first) {
       try {
-        await client.query(first ? `BEGIN; ${withLiterals(first)}` : 'BEGIN')
-        const result = await work()
+        const results = await client.query(first ? `BEGIN; ${withLiterals(first)}` : 'BEGIN')
+        const result = await work([results].flat().at(-1)!.rowCount ?? 0)
         // COMMIT alone reports no error if the transaction has failed or ended. SAVEPOINT does.
         await client.query('SAVEPOINT seata_fence; COMMIT').catch(explainLostTransaction)
         return result

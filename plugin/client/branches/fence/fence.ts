@@ -272,7 +272,7 @@ export class Fence {
   }
 
   commit(branch: FencedBranch, handler: PhaseTwoHandler): Promise<PhaseTwoResult | 'unprepared'> {
-    return this.#phaseTwo(async (session) => {
+    return this.#finishTried(branch, Committed, handler, async (session) => {
       const status = await this.#lock(session, branch).catch(explainMissingTable)
       if (status === LEASED) return 'again'
       if (status === Committed || status === Cancelled) return 'done'
@@ -302,7 +302,7 @@ export class Fence {
   }
 
   rollback(branch: FencedBranch, handler: PhaseTwoHandler, hadRow: HadRow = false): Promise<PhaseTwoResult> {
-    return this.#phaseTwo(async (session) => {
+    const byStatus = async (session: Session): Promise<PhaseTwoResult> => {
       const status = await this.#lockToUndo(session, branch, hadRow)
       if (status === RolledBack || status === Suspended || status === Cancelled) return 'done'
       if (status === LEASED) return 'again'
@@ -312,7 +312,34 @@ export class Fence {
       await this.#update(session, branch, status, RolledBack)
       await this.#run(session, startingFrom(status, handler))
       return 'done'
-    })
+    }
+    // A row that may be missing must be inserted before anything locks it: see `#lockOrInsert`.
+    return hadRow === true ? this.#finishTried(branch, RolledBack, handler, byStatus) : this.#phaseTwo(byStatus)
+  }
+
+  /**
+   * Nearly every phase two finds its row as Tried, so the first statement changes that without looking.
+   * @param otherwise runs instead of the handler, in the same local transaction
+   */
+  async #finishTried<T>(
+    branch: FencedBranch,
+    to: number,
+    handler: PhaseTwoHandler,
+    otherwise: (session: Session) => Promise<T>
+  ): Promise<T | 'done'> {
+    let hasBegun = false
+    const work = async (session: Session, changed: number) => {
+      hasBegun = true
+      if (changed === 0) return otherwise(session)
+      await this.#run(session, startingFrom(Tried, handler))
+      return 'done' as const
+    }
+    try {
+      return await this.#phaseTwo(work, { sql: this.#sql.finish, values: [to, ...keyOf(branch), Tried] })
+    } catch (error) {
+      if (hasBegun) throw error
+      return explainMissingTable(error)
+    }
   }
 
   /**
@@ -363,8 +390,8 @@ export class Fence {
     return extra && (app.isExhausted || slots.isFull) ? useFirst([usual, extra], run) : usual.withConnection(run)
   }
 
-  #phaseTwo<T>(work: (session: Session) => Promise<T>): Promise<T> {
-    return this.#phaseTwoSlots.run(() => this.database.transaction(work))
+  #phaseTwo<T>(work: (session: Session, changed: number) => Promise<T>, first?: Statement): Promise<T> {
+    return this.#phaseTwoSlots.run(() => this.database.transaction(work, first))
   }
 
   #lease(branch: FencedBranch, from: number, to: number): Lease {

@@ -26,6 +26,7 @@ export function statementsOf(dialect: Dialect, table: string) {
   const leaseEnd = `${leaseNow} + INTERVAL '${LEASE_SECONDS}' SECOND`
   const isFree = `gmt_modified < ${leaseNow}`
   const renew = `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND status = ?`
+  const update = `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`
   const age = isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
   const old = (action: string) =>
     `SELECT xid, CONCAT(branch_id, '') FROM ${table} WHERE gmt_modified < ${NOW} - ${age} AND ${action} AND ${FINAL} ORDER BY gmt_modified LIMIT ${CLEAN_BATCH}`
@@ -44,7 +45,8 @@ export function statementsOf(dialect: Dialect, table: string) {
     shorten: `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND gmt_modified > ${leaseEnd}`,
     lock: `SELECT status, CASE WHEN ${isFree} THEN 0 ELSE 1 END FROM ${table} WHERE ${row} FOR UPDATE`,
     /** Also ends a lease. */
-    update: `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`,
+    update,
+    finish: `${update} AND ${isFree}`,
     prepared: `SELECT CONCAT(branch_id, '') FROM ${table} WHERE xid = ? AND status = ${Tried}`,
     old: old('action_name = ?'),
     oldByPattern: old('action_name LIKE ?'),
