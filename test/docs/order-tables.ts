@@ -1,10 +1,11 @@
 // Makes the tables of the order benchmark for the READMEs, the manual and the benchmarks' page.
-import { type Case, costRows, type Measurement, medianOf, slowdownOf, speedRows } from '../bench/order/figures.ts'
+import { type Case, costRows, type Measurement, medianOf, speedRows } from '../bench/order/figures.ts'
 import { formatted } from '../bench/report.ts'
 import { readResult } from '../bench/results.ts'
 import { tableOf } from './table.ts'
 
-export const ORDER_PARTS = ['order-postgres', 'order-mysql', 'order-peers']
+const WRITE_PARTS = ['order-postgres', 'order-mysql', 'order-peers']
+export const ORDER_PARTS = [...WRITE_PARTS, 'order-sagas', 'order-sagas-mysql']
 
 /** The pages describe the current product, so they leave out the last release. */
 function measurementOf(part: string): Measurement {
@@ -19,12 +20,14 @@ function table([head, ...rows]: string[][]): string {
 export const ORDER_TABLES = {
   postgres: () => table(speedRows(measurementOf('order-postgres'))),
   mysql: () => table(speedRows(measurementOf('order-mysql'))),
-  peers: () => table(speedRows(measurementOf('order-peers')))
+  peers: () => table(speedRows(measurementOf('order-peers'))),
+  sagas: () => table(speedRows(measurementOf('order-sagas'))),
+  sagasMysql: () => table(speedRows(measurementOf('order-sagas-mysql')))
 }
 
 /** Only for the order of three services. */
 export function orderCosts(): string {
-  const rows = ORDER_PARTS.flatMap((part, i) => {
+  const rows = WRITE_PARTS.flatMap((part, i) => {
     const { sides, result } = measurementOf(part)
     const [head, ...body] = costRows({
       sides,
@@ -36,33 +39,47 @@ export function orderCosts(): string {
   return table(rows)
 }
 
+export function sagaCosts(): string {
+  // One service runs a saga, so it has no called services.
+  return table(costRows(measurementOf('order-sagas')).map((row) => row.toSpliced(3, 1)))
+}
+
 const SUMMARY = {
   en: {
-    head: ['the order runs', 'its time, with one caller', 'orders per second, with 32 callers'],
-    sides: {
-      plain: 'without a global transaction',
-      xa: 'in a global transaction with XA',
-      dbos: 'as a DBOS workflow, which is durable but not atomic'
+    head: 'order',
+    orders: {
+      three: 'three services write, ours with XA',
+      local: 'a saga of three SQL steps',
+      external: 'a saga of three calls',
+      failing: 'a saga that is compensated',
+      checkout: 'a checkout: key, SQL, payment and message'
     }
   },
   zh: {
-    head: ['订单的执行方式', '单个调用方时的耗时', '32 个调用方时的每秒订单数'],
-    sides: { plain: '不使用全局事务', xa: '使用 XA 全局事务', dbos: '作为 DBOS 工作流（持久，但不是原子的）' }
+    head: '订单',
+    orders: {
+      three: '三个服务写入（我们使用 XA）',
+      local: '三个 SQL 步骤的 Saga',
+      external: '三次外部调用的 Saga',
+      failing: '被补偿的 Saga',
+      checkout: '结账：幂等键、SQL、支付和消息'
+    }
   }
 }
 
+/** Each cell has the rate with 32 callers, and the time with one. */
 export function orderSummary(language: keyof typeof SUMMARY): string {
-  const { head, sides } = SUMMARY[language]
-  const { cases } = measurementOf('order-postgres').result
-  const cellsOf = (one: Case) => [
-    `${formatted(slowdownOf(one, cases)!.median, 1)} ×`,
-    formatted(
-      medianOf(one.crowded, ({ perSecond }) => perSecond),
-      0
+  const { head, orders } = SUMMARY[language]
+  const cases = ['order-postgres', 'order-sagas'].flatMap((part) => measurementOf(part).result.cases)
+  const cellOf = ({ alone, crowded }: Case) => {
+    const [rate, ms] = [medianOf(crowded, ({ perSecond }) => perSecond), medianOf(alone, ({ medianMs }) => medianMs)]
+    return `${formatted(rate, 0)} (${formatted(ms, 0)} ms)`
+  }
+  const rows = Object.entries(orders).map(([name, label]) => [
+    label,
+    ...[name === 'three' ? 'xa' : 'ours', 'dbos', 'restate'].map((wanted) =>
+      cellOf(cases.find(({ shape, side }) => shape === name && side === wanted)!)
     )
-  ]
-  const rows = Object.entries(sides).flatMap(([name, label]) =>
-    cases.filter(({ shape, side }) => shape === 'three' && side === name).map((one) => [label, ...cellsOf(one)])
-  )
-  return tableOf(head, rows)
+  ])
+  return tableOf([head, 'fastify-seata', 'DBOS', 'Restate'], rows)
 }

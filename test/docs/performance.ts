@@ -4,7 +4,7 @@ import type { Machine } from '../bench/proc.ts'
 import { formatted, ratioOf, spreadOf } from '../bench/report.ts'
 import { type Measured, type PartResult, RESULTS, readResult } from '../bench/results.ts'
 import type { Round } from '../bench/round.ts'
-import { ORDER_PARTS, orderCosts } from './order-tables.ts'
+import { ORDER_PARTS, orderCosts, sagaCosts } from './order-tables.ts'
 import { tableOf } from './table.ts'
 
 /** Seconds for 1,000 transactions are milliseconds for one. */
@@ -68,7 +68,7 @@ function described({ cores, cpu, memoryGb, kernel, node, fileSystem, java }: Mac
   return `${cores} cores (${cpu}), ${memoryGb} GB, Linux ${kernel}, ${fileSystem}, Node ${node}${jvm}`
 }
 
-const WITHOUT_SEATA = [...ORDER_PARTS, 'snapshot', 'soak']
+const WITHOUT_SEATA = [...ORDER_PARTS, 'sizes', 'snapshot', 'soak']
 
 /** What was measured, and where. Benchmarks that agree in this share a row. */
 export function runs(parts: readonly string[]): string {
@@ -200,12 +200,13 @@ function servers(): string {
   return tableOf(['benchmark and workload', 'server', 'warm-up, s', 'rounds', 'p50, ms', 'other work, cores'], rows)
 }
 
-const WITH_TABLES = ['stock', 'long', 'snapshot', 'soak']
+const WITH_TABLES = ['sizes', 'stock', 'long', 'snapshot', 'soak']
 
 export const BENCHMARK_TABLES = {
   servers,
   runs: () => runs([...ORDER_PARTS, 'hot-row', ...WITH_TABLES]),
   costs: orderCosts,
+  sagaCosts,
   sale: hotRow,
   ...Object.fromEntries(WITH_TABLES.map((part) => [part, () => measured(part)]))
 }
