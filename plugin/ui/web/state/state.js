@@ -9,7 +9,7 @@ export const saved = {
   /** @param {string} key */
   get(key) {
     try {
-      return localStorage.getItem(`seata.${key}`)
+      return window.localStorage.getItem(`seata.${key}`)
     } catch {
       return null
     }
@@ -20,7 +20,7 @@ export const saved = {
    */
   set(key, value) {
     try {
-      localStorage.setItem(`seata.${key}`, value)
+      window.localStorage.setItem(`seata.${key}`, value)
     } catch {}
   }
 }
