@@ -1,7 +1,7 @@
 // An app does not wait for the store longer than Fastify lets it. The clock is that of the test, so the load of the machine does not matter.
 
 import { once } from 'node:events'
-import { register } from 'node:module'
+import { registerHooks } from 'node:module'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
@@ -63,13 +63,14 @@ test.serial('an app starts although loading the coordinator takes longer than pl
   const [asked, slow] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   // The module of the coordinator gets a last line that waits for this test.
   Object.assign(globalThis, { whileLoading: () => Promise.all([asked.resolve(), slow.promise]) })
-  register(
-    `data:text/javascript,export async function load(url, context, next) {
-    const loaded = await next(url, context)
-    if (url.endsWith('server/coordinator.ts')) loaded.source += ';await whileLoading()'
-    return loaded
-  }`.replaceAll('\n', ';')
-  )
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context)
+      return url.endsWith('server/coordinator.ts')
+        ? { ...loaded, source: `${loaded.source};await whileLoading()` }
+        : loaded
+    }
+  })
   const loaded = app.register(seata, { port: 0, kv: 'memory:' }).then(() => {})
   await asked.promise
   await turns(2)
