@@ -4,7 +4,10 @@ import { effect, signal } from '@preact/signals'
 /** @typedef {'en' | 'zh'} Language */
 /** @typedef {'auto' | 'light' | 'dark'} Theme */
 
-/** Preferences in `localStorage`. That storage may be switched off, and the pages work without it. */
+/**
+ * Preferences in `localStorage`. That storage may be switched off, and the pages work without it. It is reached through
+ * `window`, because tests load this file in Node.js, whose own `localStorage` prints a warning.
+ */
 export const saved = {
   /** @param {string} key */
   get(key) {
