@@ -24,7 +24,8 @@ export function statementsOf(dialect: Dialect, table: string) {
   // no ordinary time of any zone looks like a lease.
   const leaseNow = `${isMysql ? 'UTC_TIMESTAMP(3)' : "(statement_timestamp() AT TIME ZONE 'UTC')"} + INTERVAL '2' DAY`
   const leaseEnd = `${leaseNow} + INTERVAL '${LEASE_SECONDS}' SECOND`
-  const isFree = `gmt_modified < ${leaseNow}`
+  // `IS TRUE` keeps the planner from the index of gmt_modified.
+  const isFree = `(gmt_modified < ${leaseNow}) IS TRUE`
   const renew = `UPDATE ${table} SET gmt_modified = ${leaseEnd} WHERE ${row} AND status = ?`
   const update = `UPDATE ${table} SET status = ?, gmt_modified = ${NOW} WHERE ${row} AND status = ?`
   const age = isMysql ? 'INTERVAL ? SECOND' : 'make_interval(secs => ?)'
@@ -35,8 +36,7 @@ export function statementsOf(dialect: Dialect, table: string) {
     insert,
     insertIfAbsent: `${insert} ${isMysql ? 'ON DUPLICATE KEY UPDATE status = status' : 'ON CONFLICT DO NOTHING'}`,
     insertLeased: insertAt(leaseEnd),
-    /** `IS TRUE` keeps the planner from the index of gmt_modified. */
-    lease: `${renew} AND (${isFree}) IS TRUE`,
+    lease: `${renew} AND ${isFree}`,
     renew,
     /**
      * Cuts a lease that ends too late, because it was written while the clock was ahead. Its handler may still be
