@@ -1,5 +1,6 @@
 // The fence on real databases, called directly in each order that a coordinator can cause. branches.kv.ts runs these tests.
 
+import { mock } from 'node:test'
 import type { ExecutionContext } from 'ava'
 import { Fence } from '../../../../plugin/client/branches/fence/fence.ts'
 import { CLEAN_BATCH, statementsOf } from '../../../../plugin/client/branches/fence/statements.ts'
@@ -113,6 +114,87 @@ databaseTest('200 empty rollbacks at once do not deadlock', async (t, database) 
   t.deepEqual(await Promise.all(rollbacks), Array(200).fill('done'))
   t.deepEqual(await database.statuses(), Array(200).fill(Suspended))
 })
+
+databaseTest('200 rollbacks of lost rows at once do not deadlock, and each needs an operator', async (t, database) => {
+  const fences = [fenceOf(t, database), fenceOf(t, database)]
+  const rollbacks = Array.from({ length: 200 }, (_, i) =>
+    fences[i % 2]!.rollback(branchOf(i), writes('rollback'), true).catch(({ name, code }) => code ?? name)
+  )
+  t.deepEqual(new Set(await Promise.all(rollbacks)), new Set(['NeedsOperator']))
+  t.deepEqual(await database.statuses(), [])
+})
+
+databaseTest('the rollback of a reported row runs once, and only if the row is not committed', async (t, database) => {
+  const fence = fenceOf(t, database)
+  const rollback = (number: number) =>
+    fence.rollback(branchOf(number), (client, _, isSqlKept) => note(client, `${number} ${isSqlKept}`), true)
+  await fence.prepare(branchOf(0), () => {})
+  await t.throwsAsync(fence.prepareExternal(branchOf(1), () => Promise.reject(new Error('no'))))
+  await fence.prepare(branchOf(2), () => {})
+  await fence.commit(branchOf(2), () => {})
+  for (const _ of [1, 2])
+    t.deepEqual([await rollback(0), await rollback(1), await rollback(2)], ['done', 'done', 'needsOperator'])
+  t.deepEqual(await database.notes(), ['0 true', '1 false'])
+  t.deepEqual(await database.statuses(), [RolledBack, RolledBack, Committed])
+})
+
+databaseTest('phase two leaves a prepared row alone while it has a lease', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await fence.prepare(BRANCH, () => {})
+  // However slow the machine is, this lease has not run out. Each call shortens it.
+  const lease = () => database.sql("UPDATE tcc_fence_log SET gmt_modified = gmt_modified + INTERVAL '365' DAY")
+  await lease()
+  t.is(await fence.commit(BRANCH, writes('commit')), 'again')
+  await lease()
+  t.is(await fence.rollback(BRANCH, writes('rollback'), true), 'again')
+  t.deepEqual([await database.notes(), await database.statuses()], [[], [Tried]])
+})
+
+databaseTest('phase two needs an operator for a missing table only if it is the fence', async (t, database) => {
+  const fence = fenceOf(t, database)
+  await fence.prepare(BRANCH, () => {})
+  const missing = (client: unknown) => (client as Queryable).query('SELECT * FROM missing')
+  const errors = async () => [
+    await fence.commit(BRANCH, missing).catch(({ name }) => name === 'NeedsOperator'),
+    await fence.rollback(BRANCH, missing, true).catch(({ name }) => name === 'NeedsOperator')
+  ]
+  t.deepEqual(await errors(), [false, false])
+  await database.sql(dropFence(database))
+  t.deepEqual(await errors(), [true, true])
+})
+
+databaseTest(
+  'phase two of a prepared row adds two round trips to those of its handler',
+  async (t, database) => {
+    const fence = fenceOf(t, database)
+    for (const number of [0, 1]) await fence.prepare(branchOf(number), () => {})
+    const trips = await fence.database.withConnection(async ({ client }) => mock.method(client as Queryable, 'query'))
+    await fence.commit(branchOf(0), () => {})
+    await fence.rollback(branchOf(1), () => {}, true)
+    t.is(trips.mock.callCount(), 4)
+  },
+  'postgres'
+)
+
+databaseTest(
+  'phase two reads only its own row, also with old statistics',
+  async (t, database) => {
+    // XIDs of a real length make the primary key larger than the index of times, so the planner prefers that index.
+    const fill = (rows: number) =>
+      `INSERT INTO tcc_fence_log SELECT lpad(i::text, 40), i, 'a', 1, now(), now() FROM generate_series(1, ${rows}) AS i`
+    await database.sql(`ALTER TABLE seata.tcc_fence_log SET (autovacuum_enabled = off); ${fill(2_000)}`)
+    for (const sql of ['DELETE FROM tcc_fence_log', 'VACUUM (ANALYZE, TRUNCATE off) seata.tcc_fence_log', fill(500)])
+      await database.sql(sql)
+    const count =
+      "SELECT SUM(pg_stat_get_xact_tuples_returned(oid))::int FROM pg_class WHERE relname LIKE 'tcc_fence_log%'"
+    let read = 0
+    await fenceOf(t, database).commit({ xid: '1'.padStart(40), branchId: 1n, resourceId: 'a' }, async (_, queries) => {
+      read = Number((await queries.query(count))[0]![0])
+    })
+    t.true(read >= 1 && read < 10, `${read} rows were read`)
+  },
+  'postgres'
+)
 
 databaseTest('a handler of phase two that fails leaves nothing, and runs again', async (t, database) => {
   const fence = fenceOf(t, database)
