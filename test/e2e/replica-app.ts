@@ -7,8 +7,7 @@ import pg from 'pg'
 
 const [checkout, url] = process.argv.slice(2) as [string, string]
 const app = Fastify({ pluginTimeout: 0, logger: { level: 'warn', stream: process.stderr } })
-// The upgrade step for an app that keeps the coordinator's routes on its own port.
-const routes = checkout === join(import.meta.dirname, '../..') && { routes: 'all', open: 'all' }
+const routes = { routes: 'all', open: 'all' }
 await app.register(import(join(checkout, 'plugin/index.ts')), { kv: url, peers: true, port: 0, ...routes })
 await app.register(import(join(checkout, 'plugin/client/index.ts')), { applicationId: 'shop', nested: 'outside' })
 const plain: any = url.startsWith('mysql') ? mysql.createPool(url) : new pg.Pool({ connectionString: url })
