@@ -42,6 +42,7 @@ const appWith = (sdk: string) => `import { trace } from '@opentelemetry/api'
 import Fastify from 'fastify'
 import coordinator, { transactionIds } from 'fastify-seata'
 import client from 'fastify-seata/client'
+export type { testCoordinator } from 'fastify-seata/testing'
 ${sdk}
 trace.setGlobalTracerProvider(provider)
 
@@ -136,6 +137,8 @@ for (const [manager, install] of Object.entries(MANAGERS)) {
         t.deepEqual(answers, { body: 'true', location: 'dropped', statusCode: 200 })
         for (const name of ['seata.client.transaction', 'seata.TC/GlobalCommit', 'seata.transaction'])
           t.true(spans.includes(name), name)
+        writeFileSync(join(app, 'kit.test.js'), blocksOf('docs/guides/node/testing.md', 'js')[0]!)
+        t.regex((await run(app, process.execPath, '--test', '--test-reporter=tap')).stdout, /^# pass 1$/m)
         const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2024', '--types', 'node']
         await run(app, join(ROOT, 'node_modules/.bin/tsc'), ...flags, 'app.ts')
         await checkCommand(t, join(app, 'node_modules/.bin/fastify-seata'))
