@@ -18,7 +18,10 @@ longTest('a slow RM and a lock conflict are found, and the server ignores the re
   const { page, problems } = await open(t, `http://127.0.0.1:${port}/ui/#/traces`)
   t.regex(await page.getByRole('region', { name: 'Rolled back' }).innerText(), /Rolled back because .* was locked/)
   t.regex(await page.locator('.totals').innerText(), /Transactions\s+5\s.*Rolled back\s+1 /s)
-  t.regex(await page.locator('.coverage').innerText(), /^Counted in memory since .* began at the gateway/)
+  t.regex(
+    await page.locator('.coverage').innerText(),
+    /^A period has the transactions that ended in it\. Counted in memory since .* began at the gateway/
+  )
   await page.locator('.map').getByRole('link', { name: 'stock-service' }).waitFor()
   t.is(await page.locator('.map .resource').count(), 4)
   await page.getByRole('region', { name: 'Slowest' }).getByRole('link', { name: 'earn-points' }).click()
