@@ -418,10 +418,10 @@ export class Fence {
 
   async #lockToUndo(session: Session, branch: FencedBranch, hadRow: HadRow): Promise<number | undefined> {
     const ifMissing = hadRow === 'mayHaveRun' ? Started : Suspended
+    if (hadRow !== true) return this.#lockOrInsert(session, branch, ifMissing).catch(explainMissingTable)
     // A lost row is not inserted, because `#finishTried` may have locked its gap already: see `#lockOrInsert`.
-    const locking = hadRow === true ? this.#lock(session, branch) : this.#lockOrInsert(session, branch, ifMissing)
-    const status = await locking.catch(explainMissingTable)
-    if (hadRow !== true || (status !== undefined && status !== Suspended)) return status
+    const status = await this.#lock(session, branch).catch(explainMissingTable)
+    if (status !== undefined && status !== Suspended) return status
     throw new NeedsOperator(
       'phase one has run, but has no row in tcc_fence_log: that was deleted, or the handler failed after a write beside its client'
     )
