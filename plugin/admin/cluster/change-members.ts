@@ -3,14 +3,12 @@
 import { postToNode } from '../../../gateway/http/signed-post.ts'
 import type { Secret } from '../../../tc-core/base/secrets.ts'
 import { type Backend, reachableNodes } from '../../backend/backend-port.ts'
+import { CHANGE_TIMEOUT_MS } from './change-timeout.ts'
 import { CHANGE_CLUSTER } from './cluster-paths.ts'
 import { refusal, type SingleResult } from './results.ts'
 
 /** `list` has the format of Seata's `raftClusterStr`. `by` and `reason` say who wants the change, and why. */
 export type ChangeMembers = (list: string, by: string, reason: string) => Promise<SingleResult<null>>
-
-/** This timeout is longer than a node waits for another node to be drained. */
-const REQUEST_TIMEOUT_MS = 30_000
 
 /**
  * Returns a function that tries the nodes in order until one answers, since any node can make the change. Returns null
@@ -23,7 +21,7 @@ export function changeMembersOf(backend: Pick<Backend, 'httpOf' | 'nodes'>, key:
     let last = 'no node can be reached'
     for (const { http } of reachableNodes(backend)) {
       try {
-        return await postToNode(http, `${CHANGE_CLUSTER}?${query}`, { by, reason }, key, REQUEST_TIMEOUT_MS)
+        return await postToNode(http, `${CHANGE_CLUSTER}?${query}`, { by, reason }, key, CHANGE_TIMEOUT_MS)
       } catch (error) {
         last = (error as Error).message
       }

@@ -11,12 +11,13 @@ import { type Secret, secretOf } from '../../../tc-core/base/secrets.ts'
 import { SMALL_BODY_BYTES } from '../../http/body.ts'
 import { callerOf, FOR_HEADER, FORWARDING_HEADERS, pathAtNode, USER_HEADER } from '../../http/caller.ts'
 import { ERROR } from '../../http/route-options.ts'
+import { CHANGE_TIMEOUT_MS } from './change-timeout.ts'
 import { needAtNode } from './node-roles.ts'
 
 /** How long a node may take to accept a connection (ms). */
 const CONNECT_TIMEOUT_MS = 2_000
-/** How long a node may take to answer (ms). This is longer than the node tries to write a change of the cluster. */
-const REQUEST_TIMEOUT_MS = 4_000
+/** How long a node may take to answer a read (ms). */
+const READ_TIMEOUT_MS = 4_000
 
 /** The HTTP client refuses to send hop-by-hop headers. The others are about the caller, whom this gateway has checked. */
 const REMOVED = ['expect', 'keep-alive', 'upgrade', 'origin', 'cookie', ...FORWARDING_HEADERS]
@@ -74,12 +75,11 @@ export async function nodeProxy(scope: FastifyInstance, { httpOf, key }: NodePro
       seataRole: (request: FastifyRequest) => needAtNode(request.method, pathAtNode(request)!)
     },
     proxyPayloads: false,
-    handler: (request, reply, _path, options) => reply.from(pathAtNode(request)!, options),
-    undici: {
-      connect: peerConnector(CONNECT_TIMEOUT_MS),
-      headersTimeout: REQUEST_TIMEOUT_MS,
-      bodyTimeout: REQUEST_TIMEOUT_MS
+    handler: (request, reply, _path, options) => {
+      const timeout = request.method === 'POST' ? CHANGE_TIMEOUT_MS : READ_TIMEOUT_MS
+      return reply.from(pathAtNode(request)!, { ...options, timeout })
     },
+    undici: { connect: peerConnector(CONNECT_TIMEOUT_MS) },
     replyOptions: {
       rewriteRequestHeaders: (request, headers) => forwarded(headers, request as FastifyRequest, key),
       getUpstream: (request) => `http://${httpOf(nodeOf(request as FastifyRequest))}`,

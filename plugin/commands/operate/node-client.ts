@@ -1,11 +1,12 @@
 // The client with which the commands call a node of the cluster, directly or through a gateway.
 
 import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
+import { CHANGE_TIMEOUT_MS } from '../../admin/cluster/change-timeout.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { send, urlAt } from './requests.ts'
 import type { FindServer } from './server-address.ts'
 
-const REQUEST_TIMEOUT_MS = 5_000
+const READ_TIMEOUT_MS = 5_000
 
 export class NodeClient {
   readonly #find: FindServer
@@ -66,6 +67,7 @@ export class NodeClient {
 
   async #send(method: string, base: string, path: string, json?: object): Promise<HttpAnswer> {
     const headers = await headersOf(this.#credentials, base, method, path)
-    return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs: REQUEST_TIMEOUT_MS })
+    const timeoutMs = method === 'POST' ? CHANGE_TIMEOUT_MS : READ_TIMEOUT_MS
+    return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs })
   }
 }

@@ -1,0 +1,36 @@
+// How long the commands wait for a node.
+
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import test from 'ava'
+import Fastify from 'fastify'
+import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
+import { NodeClient } from '../../../../plugin/commands/operate/node-client.ts'
+import { addFeature } from '../../../support/feature.ts'
+
+test('a change that takes longer than a read may take still gets its answer, also through a gateway', async (t) => {
+  const held: (() => void)[] = []
+  const bothHeld = Promise.withResolvers<void>()
+  const node = createServer(({ method, url }, response) => {
+    if (url === '/health/detail') response.end('{}')
+    if (method !== 'POST') return
+    if (held.push(() => response.writeHead(409).end('{"error":"etcd needs n2"}')) === 2) bothHeld.resolve()
+  }).listen(0, '127.0.0.1')
+  await once(node, 'listening')
+  t.teardown(() => node.close().closeAllConnections())
+  const address = `127.0.0.1:${(node.address() as AddressInfo).port}`
+  const gateway = Fastify({ forceCloseConnections: true })
+  gateway.get('/health/detail', () => ({ nodes: [{ node: 'n1', up: true }] }))
+  addFeature(gateway, nodeProxy, { httpOf: () => address, key: '' })
+  t.teardown(() => gateway.close())
+  const clients = [address, await gateway.listen({ host: '127.0.0.1', port: 0 })].map(
+    (at) => new NodeClient(at, { token: 'token' })
+  )
+
+  const changes = clients.map((client) => client.post('/members/n2/leave', {}, 'leave').catch(({ message }) => message))
+  await bothHeld.promise
+  await Promise.all(clients.map((client) => t.throwsAsync(client.get('/cluster', 'show'), { message: /not answer/ })))
+  for (const answer of held) answer()
+  t.deepEqual(await Promise.all(changes), ['etcd needs n2', 'etcd needs n2'])
+})
