@@ -7,6 +7,7 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
+import { VERSION } from '../../../plugin/system/version.ts'
 import { SeataClient } from '../../client/client.ts'
 import { RawClient } from '../../client/raw.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -48,7 +49,13 @@ longTest('a login at one worker is valid at all, and a certificate of any kind d
   for (let i = 0; i < 2 * WORKERS; i++) {
     t.is((await ask('/health/detail')).status, 401)
     for (const headers of [{ authorization }, bearer(TOKENS.viewer)]) {
-      t.is((await ask('/health/detail', headers)).status, 200)
+      // On a busy machine, fragments may still be moving, and health says so.
+      const isHealthy = async (path: string) => {
+        const { status, body } = await ask(path, headers)
+        t.is(JSON.parse(body).version, VERSION, body)
+        return status === 200
+      }
+      await eventually(() => isHealthy('/health/detail'), 'the health of all workers')
       const clients = JSON.parse((await ask('/api/v1/clients', headers)).body)
       t.is(clients.items.length, 1)
       t.deepEqual(clients.unavailable, [])
@@ -56,7 +63,7 @@ longTest('a login at one worker is valid at all, and a certificate of any kind d
       // A worker that answers late is left out of a page.
       const workers = async () => (await ask('/metrics', headers)).body.match(/^seata_gateway_connections\{/gm)?.length
       await eventually(async () => (await workers()) === WORKERS, 'the metrics of all workers')
-      t.is((await ask('/nodes/worker:1/health/detail', headers)).status, 200)
+      await eventually(() => isHealthy('/nodes/worker:1/health/detail'), 'the health of the first node')
       const drain = await ask(
         '/nodes/worker:1/members/worker:2/drain',
         { ...headers, 'content-type': 'application/json' },

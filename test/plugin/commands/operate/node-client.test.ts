@@ -8,8 +8,10 @@ import Fastify from 'fastify'
 import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import { NodeClient } from '../../../../plugin/commands/operate/node-client.ts'
 import { addFeature } from '../../../support/feature.ts'
+import { keepRequestTimeouts } from '../../../support/request-timeouts.ts'
 
 test('a change that takes longer than a read may take still gets its answer, also through a gateway', async (t) => {
+  keepRequestTimeouts(t)
   const held: (() => void)[] = []
   const bothHeld = Promise.withResolvers<void>()
   const node = createServer(({ method, url }, response) => {
