@@ -46,7 +46,16 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
   const load = new Load(port, judge, 3)
   t.teardown(() => load.kill())
   const running = load.run(4)
-  const leave = async (name: string) => runCommand(['leave', name, '--at', await at()])
+  /** Resolves with the command's answer or refusal, once etcd answers in time. Until then, every node must stay. */
+  const leave = async (name: string) => {
+    let said = ''
+    const isDecided = async () => {
+      said = await runCommand(['leave', name, '--at', await at()]).then(String, (error) => error.message)
+      return !/has no leader|would have no majority/.test(said)
+    }
+    await eventually(isDecided, `a decision on ${name}`, LONG_MS)
+    return said
+  }
   const crash = async (name: string) => {
     await load.more(50, `with ${name}`)
     await nodes.processes.get(name)!.kill('SIGKILL')
@@ -54,7 +63,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
     await load.more(50, `without ${name}`)
   }
   const [wiped, lost, kept] = second as [string, string, string]
-  await t.throwsAsync(leave(kept), { message: /drain it first/ })
+  t.regex(await leave(kept), /drain it first/)
 
   await crash(wiped)
   nodes.loseDisk(wiped)
@@ -69,7 +78,7 @@ longTest('six nodes form two stores, which outlive a lost disk, a lost node and 
   await crash(lost)
   nodes.start('n7', first)
   await nodes.ready('n7')
-  t.deepEqual(await leave(lost), [`${lost} has left the cluster`])
+  t.is(await leave(lost), `${lost} has left the cluster`)
   t.deepEqual(
     (await whole('n7')).map((names) => names.sort()),
     [first.sort(), [wiped, kept, 'n7'].sort()]
