@@ -119,7 +119,7 @@ const STATES: Readonly<Record<string, State>> = {
       countMany,
       typed('dialog [autocomplete=username]', 'Kim'),
       typed('dialog [maxlength="500"]', 'why'),
-      typed('dialog [autocomplete=off]', 'give-up 2'),
+      typed('dialog [autocomplete=off]', 'give-up 1'),
       click('dialog [type=submit]')
     ),
     shown: 'dialog .notice.good'
