@@ -83,6 +83,8 @@ export async function registriesOf(families: readonly Family[], worker?: string)
   const registry = new Registry()
   for (const family of [BUILD, ...merged(families)]) registry.registerMetric(metricOf(family) as never)
   collectDefaultMetrics({ register: registry })
+  // The client puts the type into the names of these two metrics, which `promtool check metrics` refuses.
+  for (const type of ['histogram', 'summary']) registry.removeSingleMetric(`nodejs_eventloop_utilization_${type}`)
   const openMetrics = new Registry<OpenMetricsContentType>()
   openMetrics.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
   for (const metric of registry.getMetricsAsArray())
