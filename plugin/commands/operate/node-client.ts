@@ -3,10 +3,18 @@
 import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
 import { CHANGE_TIMEOUT_MS } from '../../admin/cluster/change-timeout.ts'
 import { type Credentials, headersOf } from './credentials.ts'
-import { send, urlAt } from './requests.ts'
+import { NoAnswer, send, urlAt } from './requests.ts'
 import type { FindServer } from './server-address.ts'
 
+// Both limits are longer than a gateway's, so that it can say which node is silent.
 const READ_TIMEOUT_MS = 5_000
+const POST_TIMEOUT_MS = CHANGE_TIMEOUT_MS + 5_000
+
+/** A gateway answers with these status codes if the node has not answered. */
+const NODE_IS_SILENT = [502, 504]
+
+const outcomeUnknown = (reason: string): Error =>
+  new Error(`${reason}. The change may still be made, so check with fastify-seata cluster before you try again`)
 
 export class NodeClient {
   readonly #find: FindServer
@@ -39,7 +47,9 @@ export class NodeClient {
       // Only Fastify's own 404 has a message. It comes from a node that has not been upgraded, and lacks the route.
       const isUnknown = status === 404 && message !== undefined
       if (isUnknown) continue
-      refusal = new Error(String(message ?? error ?? `${at} answers ${status}`))
+      const reason = String(message ?? error ?? `${at} answers ${status}`)
+      if (method === 'POST' && NODE_IS_SILENT.includes(status)) throw outcomeUnknown(reason)
+      refusal = new Error(reason)
       // After a 404 for `leave`, try the next node: only the nodes that ran at the time know the name of a lost
       // gateway.
       if (status !== 404 || !path.endsWith('/leave')) break
@@ -67,7 +77,9 @@ export class NodeClient {
 
   async #send(method: string, base: string, path: string, json?: object): Promise<HttpAnswer> {
     const headers = await headersOf(this.#credentials, base, method, path)
-    const timeoutMs = method === 'POST' ? CHANGE_TIMEOUT_MS : READ_TIMEOUT_MS
-    return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs })
+    const timeoutMs = method === 'POST' ? POST_TIMEOUT_MS : READ_TIMEOUT_MS
+    return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs }).catch((error) => {
+      throw method === 'POST' && error instanceof NoAnswer ? outcomeUnknown(error.message) : error
+    })
   }
 }

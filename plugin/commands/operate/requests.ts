@@ -10,6 +10,9 @@ const HOW_TO_LOG_IN =
 
 export type Refusal = Pick<HttpAnswer, 'status' | 'text'>
 
+/** A request got no answer, so it may or may not have been carried out. */
+export class NoAnswer extends Error {}
+
 /** @param at `HOST:PORT`, or the URL of our routes, as for HTTPS */
 export function urlAt(at: string, name = '--at'): string {
   const url = (/^https?:/.test(at) ? at : `http://${at}`).replace(/\/$/, '')
@@ -60,7 +63,7 @@ export async function* streamLines<Line>(at: string, url: string, request: Strea
 
 function noAnswer(at: string): (error: unknown) => never {
   return (error) => {
-    throw new Error(`${at} does not answer: ${reasonOf(error)}`)
+    throw new NoAnswer(`${at} does not answer: ${reasonOf(error)}`)
   }
 }
 

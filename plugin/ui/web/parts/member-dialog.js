@@ -15,6 +15,9 @@ import { useRequest } from './use-request.js'
  * @typedef {'drain' | 'leave' | 'promote'} MemberAction
  */
 
+/** Longer than the gateway waits for the node, so that the node's reason for a refusal arrives. */
+const CHANGE_TIMEOUT_MS = 35_000
+
 /**
  * @param {{ wanted: { node: MemberView, action: MemberAction }, members: readonly MemberView[],
  *   onClose: () => void, onDone: (text: string) => void }} props
@@ -33,7 +36,7 @@ export function MemberDialog({ wanted: { node, action }, members, onClose, onDon
       const asked = members.find(({ name, up }) => up && name !== node.name) ?? node
       const path = `members/${node.name}/${action}`
       const url = `nodes/${encodeURIComponent(asked.name)}/${path}`
-      await post(url, { by, reason: reason.trim() })
+      await post(url, { by, reason: reason.trim() }, { timeoutMs: CHANGE_TIMEOUT_MS })
       // The notice stays, so it says only what has happened. The table shows the current state.
       onDone(t(`node.${action}.done`, { node: visible(node.name), time: time(serverTime()) }))
     }, true)

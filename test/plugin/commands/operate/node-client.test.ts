@@ -1,24 +1,20 @@
-// How long the commands wait for a node.
+// How long the commands wait for a node, and what they say if it does not answer.
 
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import Fastify from 'fastify'
 import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import { NodeClient } from '../../../../plugin/commands/operate/node-client.ts'
 import { addFeature } from '../../../support/feature.ts'
 import { keepRequestTimeouts } from '../../../support/request-timeouts.ts'
 
-test('a change that takes longer than a read may take still gets its answer, also through a gateway', async (t) => {
-  keepRequestTimeouts(t)
-  const held: (() => void)[] = []
-  const bothHeld = Promise.withResolvers<void>()
-  const node = createServer(({ method, url }, response) => {
-    if (url === '/health/detail') response.end('{}')
-    if (method !== 'POST') return
-    if (held.push(() => response.writeHead(409).end('{"error":"etcd needs n2"}')) === 2) bothHeld.resolve()
-  }).listen(0, '127.0.0.1')
+/** Starts a node, and returns one client that calls it directly and one that calls it through a gateway. */
+async function clientsOf(t: ExecutionContext, answer: RequestListener) {
+  const node = createServer((request, response) =>
+    request.url === '/health/detail' ? response.end('{}') : answer(request, response)
+  ).listen(0, '127.0.0.1')
   await once(node, 'listening')
   t.teardown(() => node.close().closeAllConnections())
   const address = `127.0.0.1:${(node.address() as AddressInfo).port}`
@@ -26,13 +22,32 @@ test('a change that takes longer than a read may take still gets its answer, als
   gateway.get('/health/detail', () => ({ nodes: [{ node: 'n1', up: true }] }))
   addFeature(gateway, nodeProxy, { httpOf: () => address, key: '' })
   t.teardown(() => gateway.close())
-  const clients = [address, await gateway.listen({ host: '127.0.0.1', port: 0 })].map(
+  return [address, await gateway.listen({ host: '127.0.0.1', port: 0 })].map(
     (at) => new NodeClient(at, { token: 'token' })
   )
+}
+
+test('a change that takes longer than a read may take still gets its answer, also through a gateway', async (t) => {
+  keepRequestTimeouts(t)
+  const held: (() => void)[] = []
+  const bothHeld = Promise.withResolvers<void>()
+  const clients = await clientsOf(t, ({ method }, response) => {
+    if (method !== 'POST') return
+    if (held.push(() => response.writeHead(409).end('{"error":"etcd needs n2"}')) === 2) bothHeld.resolve()
+  })
 
   const changes = clients.map((client) => client.post('/members/n2/leave', {}, 'leave').catch(({ message }) => message))
   await bothHeld.promise
   await Promise.all(clients.map((client) => t.throwsAsync(client.get('/cluster', 'show'), { message: /not answer/ })))
   for (const answer of held) answer()
   t.deepEqual(await Promise.all(changes), ['etcd needs n2', 'etcd needs n2'])
+})
+
+test('if the answer to a change is lost, the error says that it may still be made; that of a read does not', async (t) => {
+  for (const client of await clientsOf(t, ({ socket }) => socket.destroy())) {
+    await t.throwsAsync(client.post('/members/n2/leave', {}, 'leave'), {
+      message: /does not answer.*\. The change may still be made/
+    })
+    await t.throwsAsync(client.get('/cluster', 'show'), { message: /does not answer(?!.*change)/ })
+  }
 })
