@@ -139,8 +139,11 @@ export interface Storage {
   lane(name: string): Lane
   /** Names the shard that has a key now, if the store has shards. */
   shardOf?(key: string): string
-  /** Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects. */
-  members?(): Promise<StoreMember[][]> | undefined
+  /**
+   * Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects.
+   * @param settingsAgeMs how old the servers' settings may be. By default, they are read anew.
+   */
+  members?(settingsAgeMs?: number): Promise<StoreMember[][]> | undefined
   close(): Promise<void>
 }
 
@@ -165,8 +168,8 @@ export abstract class StorageWrapper implements Storage {
     return this.inner.maxValueBytes
   }
 
-  members(): Promise<StoreMember[][]> | undefined {
-    return this.inner.members?.()
+  members(settingsAgeMs?: number): Promise<StoreMember[][]> | undefined {
+    return this.inner.members?.(settingsAgeMs)
   }
 
   get whyNotDurable(): string | null {
