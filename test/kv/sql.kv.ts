@@ -45,7 +45,14 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
     )
   const isPostgres = product === 'PostgreSQL'
 
-  it('the store conforms', async (t, server) => conforms(t, await server.createDatabase()))
+  it('the store conforms', async (t, server) => {
+    // Writers of one key wait a second for the winner's commit, and a busy disk can take longer to flush it.
+    for (const name of isPostgres ? [] : ['innodb_flush_log_at_trx_commit', 'sync_binlog']) {
+      await server.set(name, 0)
+      t.teardown(() => server.set(name, 1))
+    }
+    await conforms(t, await server.createDatabase())
+  })
 
   it('processes that start together create one table, whose keys differ by case', async (t, server) => {
     const url = await server.createDatabase()
