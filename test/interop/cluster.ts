@@ -35,6 +35,8 @@ export class ClusterUnderTest {
   readonly #programs: { readonly name: string; readonly process: ServerProcess }[] = []
   readonly #ends: (() => unknown)[] = []
   #target: string | null = null
+  /** By fragment. They are read before a client runs, because it can end sooner than the gateway answers. */
+  readonly #leaders = new Map<number, string>()
   readonly #killed = new Map<string, Promise<unknown>>()
 
   constructor(folder: string) {
@@ -49,6 +51,7 @@ export class ClusterUnderTest {
     for (const name of NODES) await this.#node(name)
     for (let i = 0; i < GATEWAYS; i++) await this.startGateway(i)
     await this.#cluster.settled()
+    await this.#readLeaders()
   }
 
   async #node(name: string): Promise<void> {
@@ -92,23 +95,19 @@ export class ClusterUnderTest {
 
   /** Selects the leader of this transaction as the next node to kill. */
   setTarget(xid: string): void {
-    this.#leaderOf(xid).then(
-      (node) => {
-        this.#target = node
-      },
-      () => {}
-    )
+    this.#target = xid
+    this.#readLeaders().catch(() => {})
   }
 
-  async #leaderOf(xid: string): Promise<string | null> {
+  async #readLeaders(): Promise<void> {
     const response = await fetch(`http://${this.control(0)}/health/detail`)
     const { fragments } = (await response.json()) as { fragments: { fragment: number; leader: string | null }[] }
-    return fragments.find(({ fragment }) => fragment === fragmentOf(xid))?.leader ?? null
+    for (const { fragment, leader } of fragments) if (leader !== null) this.#leaders.set(fragment, leader)
   }
 
   /** Kills the selected node. Returns null if it is dead already or the last one. */
   killTarget(): string | null {
-    const name = this.#target
+    const name = (this.#target && this.#leaders.get(fragmentOf(this.#target)!)) ?? null
     if (name === null || this.#killed.has(name) || this.#killed.size === NODES.length - 1) return null
     this.#kills.push({ node: name, at: Date.now() })
     this.#killed.set(name, this.#cluster.nodes.get(name)!.process.kill('SIGKILL'))
@@ -123,6 +122,7 @@ export class ClusterUnderTest {
     }
     this.#killed.clear()
     await this.#cluster.settled()
+    await this.#readLeaders()
     let left: unknown[] = []
     await eventually(async () => {
       const all = (await Promise.all([...this.#cluster.nodes.values()].map((node) => node.fragments()))).flat()
