@@ -76,7 +76,7 @@ export async function departureOf(
       const reasons = own.map(({ group, state }) =>
         state
           ? needOf(state, cluster, name, lives)
-          : `etcd group ${group} has no leader, and may need ${name}: start its nodes, or use fastify-seata rescue`
+          : `etcd group ${group} is slow or has no leader, and may need ${name}: try again, start its nodes, or use fastify-seata rescue`
       )
       return reasons.find((reason) => reason !== null) ?? null
     },

@@ -137,7 +137,7 @@ longTest(
     for (const name of ['n5', 'n6']) nodes.killEtcd(name)
     nodes.loseDisk('n5')
     await start(OLD)
-    await t.throwsAsync(run('n1', 'leave', 'n4'), { message: /group 1 has no leader, and may need n4/ })
+    await t.throwsAsync(run('n1', 'leave', 'n4'), { message: /group 1 is slow or has no leader, and may need n4/ })
 
     const undos: Parameters<Defer>[0][] = []
     await runAlone(`${nodes.folder}/n4`, ['--force-new-cluster'], (undo) => undos.push(undo))
