@@ -32,7 +32,9 @@ export function postToNode<Answer>(
 ): Promise<Answer> {
   return signedPost<Answer>(`http://${node}${path}`, json, key, timeoutMs).catch((error: Error) => {
     const isOld = error instanceof PostFailed && error.status === 404
-    throw new Error(`the node at ${node} fails: ${isOld ? 'it has an older version, so upgrade it' : error.message}`)
+    throw new Error(`the node at ${node} fails: ${isOld ? 'it has an older version, so upgrade it' : error.message}`, {
+      cause: error
+    })
   })
 }
 

@@ -1,6 +1,6 @@
 // Passes Seata's `changeCluster` on from a gateway to a node.
 
-import { postToNode } from '../../../gateway/http/signed-post.ts'
+import { PostFailed, postToNode } from '../../../gateway/http/signed-post.ts'
 import type { Secret } from '../../../tc-core/base/secrets.ts'
 import { type Backend, reachableNodes } from '../../backend/backend-port.ts'
 import { CHANGE_TIMEOUT_MS } from './change-timeout.ts'
@@ -19,13 +19,18 @@ export function changeMembersOf(backend: Pick<Backend, 'httpOf' | 'nodes'>, key:
   return async (list, by, reason) => {
     const query = new URLSearchParams({ raftClusterStr: list })
     let last = 'no node can be reached'
+    let isUnknown = false
     for (const { http } of reachableNodes(backend)) {
       try {
         return await postToNode(http, `${CHANGE_CLUSTER}?${query}`, { by, reason }, key, CHANGE_TIMEOUT_MS)
       } catch (error) {
-        last = (error as Error).message
+        const { message, cause } = error as Error
+        last = message
+        isUnknown ||= !(cause instanceof PostFailed)
       }
     }
-    return refusal(last)
+    return refusal(
+      isUnknown ? `${last}. The change may still be made, so check the cluster before you try again` : last
+    )
   }
 }
