@@ -227,6 +227,17 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       await conforms(t, url)
     })
 
+    it('settings are repeated only for a caller that allows their age', async (t, server) => {
+      const store = await open(t, await server.createDatabase())
+      const lazy = async (ageMs?: number) => (await store.members!(ageMs)!)[0]![0]!.lazy
+      t.deepEqual(await lazy(Infinity), [])
+      await server.set('sync_binlog', 0)
+      t.teardown(() => server.set('sync_binlog', 1))
+      t.deepEqual(await lazy(Infinity), [])
+      t.deepEqual(await lazy(), ['sync_binlog is 0: set it to 1'])
+      t.deepEqual(await lazy(Infinity), ['sync_binlog is 0: set it to 1'])
+    })
+
     it('a delete does not write the value to the binary log again', async (t, server) => {
       const lane = (await open(t, await server.createDatabase())).lane('0')
       const size = async () => (await server.sql('SHOW BINARY LOGS')).at(-1).File_size
