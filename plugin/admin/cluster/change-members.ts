@@ -3,7 +3,7 @@
 import { PostFailed, postToNode } from '../../../gateway/http/signed-post.ts'
 import type { Secret } from '../../../tc-core/base/secrets.ts'
 import { type Backend, reachableNodes } from '../../backend/backend-port.ts'
-import { CHANGE_TIMEOUT_MS } from './change-timeout.ts'
+import { CHANGE_TIMEOUT_MS, outcomeUnknown } from './change-timeout.ts'
 import { CHANGE_CLUSTER } from './cluster-paths.ts'
 import { refusal, type SingleResult } from './results.ts'
 
@@ -29,8 +29,6 @@ export function changeMembersOf(backend: Pick<Backend, 'httpOf' | 'nodes'>, key:
         isUnknown ||= !(cause instanceof PostFailed)
       }
     }
-    return refusal(
-      isUnknown ? `${last}. The change may still be made, so check the cluster before you try again` : last
-    )
+    return refusal(isUnknown ? outcomeUnknown(last) : last)
   }
 }

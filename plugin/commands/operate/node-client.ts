@@ -1,7 +1,7 @@
 // The client with which the commands call a node of the cluster, directly or through a gateway.
 
 import { fieldsOf, type HttpAnswer } from '../../../tc-core/base/http-client.ts'
-import { CHANGE_TIMEOUT_MS } from '../../admin/cluster/change-timeout.ts'
+import { CHANGE_TIMEOUT_MS, outcomeUnknown } from '../../admin/cluster/change-timeout.ts'
 import { type Credentials, headersOf } from './credentials.ts'
 import { NoAnswer, send, urlAt } from './requests.ts'
 import type { FindServer } from './server-address.ts'
@@ -12,9 +12,6 @@ const POST_TIMEOUT_MS = CHANGE_TIMEOUT_MS + 5_000
 
 /** A gateway answers with these status codes if the node has not answered. */
 const NODE_IS_SILENT = [502, 504]
-
-const outcomeUnknown = (reason: string): Error =>
-  new Error(`${reason}. The change may still be made, so check with fastify-seata cluster before you try again`)
 
 export class NodeClient {
   readonly #find: FindServer
@@ -48,7 +45,7 @@ export class NodeClient {
       const isUnknown = status === 404 && message !== undefined
       if (isUnknown) continue
       const reason = String(message ?? error ?? `${at} answers ${status}`)
-      if (method === 'POST' && NODE_IS_SILENT.includes(status)) throw outcomeUnknown(reason)
+      if (method === 'POST' && NODE_IS_SILENT.includes(status)) throw new Error(outcomeUnknown(reason))
       refusal = new Error(reason)
       // After a 404 for `leave`, try the next node: only the nodes that ran at the time know the name of a lost
       // gateway.
@@ -79,7 +76,7 @@ export class NodeClient {
     const headers = await headersOf(this.#credentials, base, method, path)
     const timeoutMs = method === 'POST' ? POST_TIMEOUT_MS : READ_TIMEOUT_MS
     return send(new URL(base).host, `${base}${path}`, { method, headers, json, timeoutMs }).catch((error) => {
-      throw method === 'POST' && error instanceof NoAnswer ? outcomeUnknown(error.message) : error
+      throw method === 'POST' && error instanceof NoAnswer ? new Error(outcomeUnknown(error.message)) : error
     })
   }
 }
