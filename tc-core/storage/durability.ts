@@ -69,8 +69,8 @@ class WaitingStorage extends StorageWrapper {
   }
 
   /** Callers share a round, because two rounds at once would replace each other's connections. */
-  override members(settingsAgeMs?: number): Promise<StoreMember[][]> {
-    return (this.#asking ??= this.inner.members!(settingsAgeMs)!.then((shards) => {
+  override members(): Promise<StoreMember[][]> {
+    return (this.#asking ??= this.inner.members!()!.then((shards) => {
       this.#asking = undefined
       if (this.#why !== null) this.#checkAgain(shards)
       return shards

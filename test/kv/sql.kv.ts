@@ -227,16 +227,24 @@ for (const product of ['PostgreSQL', 'MariaDB', 'MySQL'] as const) {
       await conforms(t, url)
     })
 
-    it('settings are repeated only for a caller that allows their age', async (t, server) => {
+    it('a changed variable shows in the very next round', async (t, server) => {
       const store = await open(t, await server.createDatabase())
-      const lazy = async (ageMs?: number) => (await store.members!(ageMs)!)[0]![0]!.lazy
-      t.deepEqual(await lazy(Infinity), [])
+      const lazy = async () => (await store.members!()!)[0]![0]!.lazy
+      t.deepEqual(await lazy(), [])
       await server.set('sync_binlog', 0)
       t.teardown(() => server.set('sync_binlog', 1))
-      t.deepEqual(await lazy(Infinity), [])
       t.deepEqual(await lazy(), ['sync_binlog is 0: set it to 1'])
-      t.deepEqual(await lazy(Infinity), ['sync_binlog is 0: set it to 1'])
     })
+
+    if (product === 'MySQL')
+      it('a status that changes while no variable does shows too', async (t, server) => {
+        const store = await open(t, await server.createDatabase())
+        const lazy = async () => (await store.members!()!)[0]![0]!.lazy!.join()
+        t.is(await lazy(), '')
+        await server.sql('ALTER INSTANCE DISABLE INNODB REDO_LOG')
+        t.teardown(() => server.sql('ALTER INSTANCE ENABLE INNODB REDO_LOG'))
+        await eventually(async () => /redo log is disabled/.test(await lazy()), 'the new status')
+      })
 
     it('a delete does not write the value to the binary log again', async (t, server) => {
       const lane = (await open(t, await server.createDatabase())).lane('0')

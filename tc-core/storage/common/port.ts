@@ -139,11 +139,8 @@ export interface Storage {
   lane(name: string): Lane
   /** Names the shard that has a key now, if the store has shards. */
   shardOf?(key: string): string
-  /**
-   * Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects.
-   * @param settingsAgeMs how old the servers' settings may be. By default, they are read anew.
-   */
-  members?(settingsAgeMs?: number): Promise<StoreMember[][]> | undefined
+  /** Asks all servers of a store on the network. Resolves with the members of each shard, and never rejects. */
+  members?(): Promise<StoreMember[][]> | undefined
   close(): Promise<void>
 }
 
@@ -168,8 +165,8 @@ export abstract class StorageWrapper implements Storage {
     return this.inner.maxValueBytes
   }
 
-  members(settingsAgeMs?: number): Promise<StoreMember[][]> | undefined {
-    return this.inner.members?.(settingsAgeMs)
+  members(): Promise<StoreMember[][]> | undefined {
+    return this.inner.members?.()
   }
 
   get whyNotDurable(): string | null {

@@ -55,11 +55,8 @@ export interface Connection {
   firstKey(first: string, last: string): Promise<readonly Pick<Row, 'k'>[]>
   set(key: string, value: Buffer): Promise<unknown>
   delete(keys: readonly string[], cover?: string): Promise<unknown>
-  /**
-   * Of the primary, also behind a proxy that sends reads to replicas.
-   * @param maxAgeMs a connection may repeat an answer that is younger than this
-   */
-  settings(maxAgeMs?: number): Promise<Settings>
+  /** Of the primary, also behind a proxy that sends reads to replicas. */
+  settings(): Promise<Settings>
   replication(): Promise<Replication>
   /** Names the server, or its synchronous cluster. A copy of either may have the same name. */
   identity(): Promise<string>

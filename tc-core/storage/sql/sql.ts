@@ -203,11 +203,11 @@ class SqlStorage implements Storage {
    * Asks the server for its state. If it has become a replica, the check fails, which also moves the reads away from
    * it.
    */
-  async members(settingsAgeMs?: number): Promise<StoreMember[][]> {
+  async members(): Promise<StoreMember[][]> {
     const { reads } = this.#channels
     const asked = reads.run(async (connection) => {
       await refuseReadOnly(connection)
-      this.#settings = await connection.settings(settingsAgeMs)
+      this.#settings = await connection.settings()
       return null
     })
     const trouble = await asked.catch(({ message }: Error) => message)
