@@ -4,18 +4,21 @@
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { ClientOptions } from '../../plugin/client/common/options.ts'
+import { SPARE_LIMITS } from '../../tc-core/core/step/spare-xids.ts'
 import { eventually } from '../support/eventually.ts'
 import type { Host, Program } from './hosts.ts'
 
 export const CALLS_PER_SECOND = 4
 const WORK_MS = 1_000
-/** Longer than the drill, so that no timeout hides a dropped rollback. */
-const TIMEOUT_MS = 3_600_000
+/** The longest with which a begin gets a spare XID. */
+const TIMEOUT_MS = SPARE_LIMITS.timeout
 /** Java makes five attempts of 30 s each. */
 export const RECOVERY_MS = 240_000
 
 export interface Call {
   readonly n: number
+  /** By the caller's clock (Unix ms). */
+  readonly startedAt: number
   xid?: string
   /** Set once the branch is registered. */
   asked?: string
@@ -49,8 +52,10 @@ export class Caller {
     createInterface(this.#program.child.stdout).on('line', (line) => {
       const [, number, field, value = ''] = /^call (\d+) (\w+) ?(.*)/.exec(line) ?? []
       const n = Number(number)
-      if (field === 'started') this.calls[n] = { n, carriedOut: new Set() }
-      else if (field === 'carriedOut') this.calls[n]!.carriedOut.add(value)
+      // A timeout must not hide a rollback that was dropped.
+      const lateness = () => (Date.now() - this.calls[n]!.startedAt < timeoutMs ? '' : ' after the timeout')
+      if (field === 'started') this.calls[n] = { n, startedAt: Number(value), carriedOut: new Set() }
+      else if (field === 'carriedOut') this.calls[n]!.carriedOut.add(value + lateness())
       else if (field === 'row') this.calls[n]!.carriedOut = new Set([value])
       else if (field) Object.assign(this.calls[n]!, { [field]: value })
     })

@@ -16,7 +16,7 @@ const reserve = seata.tcc(name, {
 
 async function call(n: number): Promise<void> {
   const declined = new Error('declined')
-  say(n, 'started')
+  say(n, `started ${Date.now()}`)
   try {
     await seata.transaction({ name: 'order', timeout }, async ({ xid }) => {
       say(n, `xid ${xid}`)

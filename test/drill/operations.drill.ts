@@ -2,6 +2,7 @@
 // table in test/bench/results/README.md. With SERVERS=seata it runs Seata's own servers in db mode, and only counts.
 import type { ExecutionContext } from 'ava'
 import { jars } from '../bench/java-server/peer.ts'
+import { isSpare } from '../e2e/spares.ts'
 import { eventually, realSleep } from '../support/eventually.ts'
 import { skipUnless } from '../support/skip.ts'
 import { type Call, Caller, hasFailed, isCarriedOut, RECOVERY_MS } from './caller.ts'
@@ -20,6 +21,7 @@ const OUTAGE_MS = 10_000
 const SAGA_TIMEOUT_MS = 90_000
 /** Seata's engine loses outcomes without the class of the examples, so those of this caller are only counted. */
 const PLAIN_SAGA = 'Java 2.6.0 saga, HAProxy'
+const REPEATING_SAGA = `${PLAIN_SAGA} with RepeatingTransactionManager`
 
 interface Event {
   readonly name: string
@@ -68,7 +70,7 @@ async function startCallers(t: ExecutionContext, site: Site): Promise<Caller[]> 
   }
   if (!ARE_PEERS) return callers
   const saga = await buildProgram(t, '2.6.0', 'Saga')
-  for (const name of [PLAIN_SAGA, `${PLAIN_SAGA} with RepeatingTransactionManager`]) {
+  for (const name of [PLAIN_SAGA, REPEATING_SAGA]) {
     callers.push(new Caller(name, site.apps, ['java', ...saga('file', BALANCER, name !== PLAIN_SAGA)], SAGA_TIMEOUT_MS))
     await callers.at(-1)!.works(1)
   }
@@ -195,7 +197,8 @@ class Drill {
 const declare = skipUnless(CAN_ISOLATE, 'needs root, network namespaces and nftables')
 
 declare('callers are told the truth, and do not notice routine operations', async (t) => {
-  const command = ARE_PEERS ? PEER : seataServer()
+  // At this low rate, all transactions would be sampled for traces, and so get no spare XID.
+  const command = ARE_PEERS ? [...PEER, '--trace-limit', '2'] : seataServer()
   const site = new Site(t, command)
   await site.start()
   site.startBalancer()
@@ -242,5 +245,9 @@ declare('callers are told the truth, and do not notice routine operations', asyn
   await eventually(() => judged.every((call) => call.result && !isUntrue(call)), 'it', RECOVERY_MS / 2).catch(() => {})
   console.log(`Decisions that were confirmed and not carried out, of ${all.length} calls:\n${drill.table(isUntrue)}`)
   if (!ARE_PEERS) return t.pass()
+  const hasSpare = ({ xid, startedAt }: Call) => xid !== undefined && isSpare(xid, startedAt)
+  console.log(`Calls with a spare XID:\n${drill.table(hasSpare)}`)
+  const withoutSpares = callers.filter(({ calls }) => !calls.some(hasSpare)).map(({ name }) => name)
+  t.deepEqual(withoutSpares, [PLAIN_SAGA, REPEATING_SAGA])
   t.deepEqual({ untrue: judged.filter(isUntrue), wrong: drill.wrongCalls() }, { untrue: [], wrong: [] })
 })

@@ -4,6 +4,7 @@ import { SeataClient } from '../client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { type Random, random } from '../tc-core/core/random.ts'
 import type { Decision, Judge } from './judge.ts'
+import { isSpare } from './spares.ts'
 
 export const AT_RESOURCE = 'jdbc:db'
 const TCC_RESOURCE = 'tcc'
@@ -29,6 +30,8 @@ export class Load {
   /** Number of requests without an answer. */
   lost = 0
   lastError = ''
+  /** Number of begins that have got a spare XID. */
+  spares = 0
   /** The share of transactions that their TM leaves open until they time out. */
   abandons = 0
   /** Timeout of transactions (ms). It matters if the TM gives up. */
@@ -124,10 +127,13 @@ export class Load {
 
   async #transaction(): Promise<void> {
     const judge = this.#judge
-    const begun = await (await this.#client('tm')).begin('load', this.timeout)
+    const tm = await this.#client('tm')
+    const sentAt = Date.now()
+    const begun = await tm.begin('load', this.timeout)
     if (begun.resultCode !== 1) throw new Error(begun.msg)
     const { xid } = begun
     judge.begun(xid)
+    if (isSpare(xid, sentAt)) this.spares++
     let decision: Decision = this.#r.next() < 0.3 ? 'rollback' : 'commit'
     try {
       for (let branches = this.#r.below(4); branches > 0; branches--)

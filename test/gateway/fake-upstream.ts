@@ -7,6 +7,7 @@ import { DEFAULT_LIMITS, type Limits } from '../../tc-core/base/limits.ts'
 import type { TableHomes } from '../../tc-core/homes/table-homes.ts'
 import type { LinkRequest, Upstream } from '../../tc-core/link/contract.ts'
 import { OUTAGE_WAIT_MS } from '../../tc-core/link/failover-times.ts'
+import type { Tracing } from '../../tc-core/telemetry/tracing.ts'
 import { writeBody } from '../../tc-core/wire/messages/index.ts'
 import { RawClient } from '../client/raw.ts'
 import { TestClock } from '../support/clock.ts'
@@ -46,7 +47,7 @@ export const begun = (xid: string) => bodyOf({ type: 2, resultCode: 1, xid })
 /** A gateway whose time passes only when the test says so. */
 export async function start(
   t: TestContext,
-  { outageWait = OUTAGE_WAIT_MS, ...limits }: Partial<Limits & { outageWait: number }> = {},
+  { outageWait = OUTAGE_WAIT_MS, tracing, ...limits }: Partial<Limits & { outageWait: number; tracing: Tracing }> = {},
   drain = 0,
   admission: Admission | null = null
 ) {
@@ -64,6 +65,7 @@ export async function start(
     upstream,
     admission,
     outageWait,
+    ...(tracing && { tracing }),
     logger
   })
   const { port } = await gateway.listen()

@@ -43,7 +43,7 @@ public class Caller {
         var threads = Executors.newCachedThreadPool();
         for (int next = 0; ; Thread.sleep(pauseMs)) {
             int n = next++;
-            say(n, "started");
+            say(n, "started " + System.currentTimeMillis());
             threads.execute(() -> call(name, n, workMs, timeout));
         }
     }

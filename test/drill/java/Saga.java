@@ -72,7 +72,7 @@ public class Saga {
         start(args[0], Integer.parseInt(args[3]));
         for (int next = 0; pauseMs > 0; Thread.sleep(pauseMs)) {
             int n = next++;
-            say(n, "started");
+            say(n, "started " + System.currentTimeMillis());
             new Thread(() -> say(n, "result " + order(n))).start();
         }
         for (var input = new Scanner(System.in); input.hasNextInt(); ) System.out.println("done " + order(input.nextInt()));
