@@ -4,7 +4,10 @@ import type { Clock } from '../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../tc-core/base/timing.ts'
 import type { Inquiry, Question, Reported, Said } from '../../tc-core/wire/message-questions.ts'
 
-/** After this time without an answer, twice as many are asked (ms). An instance may pause 400 ms before it reads. */
+/**
+ * After this time without an answer, twice as many sources are asked at once (ms). It is longer than the 400 ms for
+ * which a healthy instance may pause before it reads its outbox.
+ */
 export const PATIENCE_MS = 600
 
 export const SILENT: Inquiry = { answers: [], hasSilent: true }

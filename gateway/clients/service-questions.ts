@@ -71,7 +71,10 @@ export class ServiceQuestions implements AsksServices {
     return { ...heard, ...(reported.length > 0 && { reported }) }
   }
 
-  /** The client of 3.0.0 names no XID, but the ids of a transaction's own messages are known. */
+  /**
+   * The messages of a transaction among the examples that its service has reported. The client of 3.0.0 gives no XID
+   * with an example, so its examples are matched against the ids in the question instead.
+   */
   #reported(application: string, { xid, ids }: Question): Reported[] {
     const leftovers = this.#reports.reported.flatMap((one) => (one.application === application ? one.leftovers : []))
     return leftovers.flatMap(({ kind, source: name, examples, heardMsAgo }) =>

@@ -35,12 +35,16 @@ const metadata = Reflect as unknown as {
 export function Transactional(transaction: RouteTransaction | boolean = true): MethodDecorator {
   return (controller, name) => {
     if (name === undefined) throw invalidOption('the target of @Transactional()', 'a handler, and not its controller')
-    // By then, the method's other decorators have run, so their order does not matter. NestJS reads them later still.
+    // Mark the handler only in a microtask. The method's other decorators have run by then, so their order does not
+    // matter. NestJS reads the metadata even later.
     void Promise.resolve().then(() => mark(Reflect.get(controller, name), transaction))
   }
 }
 
-/** The transaction of the route that NestJS is running. After `inject`, the context has that of the caller too. */
+/**
+ * The transaction of the route that NestJS is running. The client's own context cannot tell that, because in a request
+ * from `inject`, it may have the transaction of the calling route.
+ */
 const ofRoute = new AsyncLocalStorage<Transaction | undefined>()
 const aroundHandler = (transaction: Transaction | undefined, call: () => unknown) => ofRoute.run(transaction, call)
 
@@ -127,7 +131,8 @@ class HandlerRuns {
   #fail(cause: unknown): void {
     if (this.#failure) return
     this.#failure = { cause }
-    // An earlier result may still become the answer. Unlike `refuse`, this replaces a success by an error.
+    // If the handler has given a result before, that result may still become the answer. `refuse` would let such a
+    // success leave although the work is rolled back, whereas `setRollbackOnly` replaces it by an error.
     if (this.#hasResult) this.#transaction.setRollbackOnly(cause)
     else this.#transaction.refuse(cause)
   }

@@ -20,7 +20,7 @@ export interface AtGateway {
   findings: () => readonly Finding[]
   /** The way to the gateway's services. */
   questions?: AsksServices
-  /** What those services report, unless the gateway has an API that tells it. */
+  /** What the gateway's services have reported. It is not set if the gateway has an API that tells this itself. */
   services?: () => readonly ServiceState[]
 }
 

@@ -112,7 +112,7 @@ const withError = (name: string, error: string | undefined) => (error ? `${name}
 /** The id of a message from `send` is a hash of the app's key, which tells operators nothing. Other ids have the XID. */
 const exampleText = ({ id, error, xid = id.startsWith('sent:') ? '…' : id }: Example) => withError(xid, error)
 
-/** The oldest source must not hide another one, whose cause may be a different one. */
+/** Names further sources of leftovers beside the oldest one, because each of them may have another cause. */
 function named(others: readonly Heard[]): string {
   const some = others
     .slice(0, MAX_OTHERS)

@@ -9,7 +9,10 @@ import type { ClientParts } from '../client/instance/client.ts'
 import type { Services } from './services.ts'
 
 const MAX_LISTED = 20
-/** `advance` stops at the end of a pause only for the first attempts. Otherwise a week could have 10,000 of them. */
+/**
+ * `advance` stops at the end of a failing message's pause only for this many attempts. Otherwise it would stop 10,000
+ * times for one such message while it lets a week pass.
+ */
 export const TIMED_ATTEMPTS = 10
 
 const BIGINT = { postgres: 'CAST(? AS BIGINT)', mysql: 'CAST(? AS SIGNED)' }
@@ -70,7 +73,7 @@ export class Databases {
     for (const { name, database, sql, owner, values } of this.#outboxes()) {
       const left = `due - GREATEST(created, ${BIGINT[database.dialect]})`
       const time = String(since.get(name) ?? 0)
-      // A delay is stored one ms longer than it is.
+      // The outbox adds one ms to each delay, so that no message is early. That ms must not count for `advance`.
       const [[ms] = []] = await database.query(
         `SELECT MIN(ms) - 1 FROM (SELECT ${left} AS ms FROM ${sql.table} WHERE ${owner} AND attempts < ${TIMED_ATTEMPTS}) AS waits WHERE ms > 1`,
         [time, ...values]
@@ -143,7 +146,7 @@ export class Databases {
 
 async function deleteRows(database: Database, rows: string, values: Values): Promise<void> {
   await database.query(`DELETE FROM ${rows}`, values).catch((error) => {
-    // The client's start has named that already.
+    // A missing table has nothing to delete, and the client has reported it at its start.
     if (!isMissingTable(error)) throw error
   })
 }

@@ -57,7 +57,7 @@ export async function testCoordinator(options: TestCoordinatorOptions = {}): Pro
   const databases = new Databases(services)
   let closing: Promise<void> | undefined
 
-  /** A handler may never end, and fake timers may hold up a library. */
+  /** Rejects after STALL_MS, so that no test hangs. A handler may never end, and fake timers may stop a library. */
   function limited<T>(work: Promise<T>): Promise<T> {
     return withDeadline(clock, STALL_MS, work, () => {
       throw new Error(`the test kit has waited ${STALL_MS} ms for a message, a database or its coordinator`)
@@ -96,7 +96,7 @@ export async function testCoordinator(options: TestCoordinatorOptions = {}): Pro
       const step = Math.min(left, await limited(databases.untilNext(since)))
       since = await limited(databases.shift(since, step))
       left -= step
-      // A delay is stored one ms longer than it is.
+      // The outbox adds one ms to each delay, which `untilNext` has left out. Let that pass in real time.
       await clock.sleep(2)
       await limited(sendDue())
     }
@@ -112,7 +112,8 @@ export async function testCoordinator(options: TestCoordinatorOptions = {}): Pro
   }
 
   async function close(): Promise<void> {
-    // A refusal leaves the servers open, so it is kept for the one case in which they cannot be closed.
+    // If `close` refused all fake timers, it would leave the servers open. So it refuses only if `nextTick` stands
+    // still, because the servers cannot be closed then anyway.
     if (!closing) await clock.refuseFrozen(['nextTick'])
     await (closing ??= stop())
   }

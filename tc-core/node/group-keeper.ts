@@ -91,7 +91,8 @@ async function openInFragments(
   for (const [fragment, replica] of replicas) {
     const { led } = replica
     if (!led) continue
-    // Ask for the spares first, because the count pauses, and may miss one that becomes a transaction meanwhile.
+    // Ask for the spares before counting. The count pauses now and then, and may miss a spare that becomes a
+    // transaction meanwhile. Afterwards, that one would no longer be among the spares either.
     const adoptableMs = led.spares.adoptableFor(groups, clock.now())
     let open = 0
     let oldest = 0

@@ -8,7 +8,7 @@ import { OPEN_CALL, parseWork } from '../wire/work-report.ts'
 import { isDecisionObserved, takenOverAt } from './duration.ts'
 import type { ActionDetail, BranchDetail, Cause, Timeline } from './operator.ts'
 
-/** See plugin/client/branches/progress.ts for the last five. */
+/** The fields beside `actionContext`. plugin/client/branches/progress.ts writes the five that are named here. */
 type Fields = Partial<ActionFacts & Record<'fenced' | 'required' | 'failed' | 'role' | 'unseenCommit', unknown>>
 
 /** The most names of steps in a cause. */
@@ -67,7 +67,9 @@ function hasSucceeded(fields: Fields, { status }: BranchDetail, isCommitted: boo
   if (fields.hasSucceeded === true || (isCommitted && (inLauncher || required))) return true
   // A called service may still be running when its caller commits. Without a fence, only its own commit shows the end.
   if (fenced === undefined) return status === 'PhaseTwo_Committed'
-  // A launcher reports the row of a required branch before the handler runs. The client of 3.0.0 does not say who it is.
+  // `fenced` says that the row was reported, which usually happens after the handler. But a launcher reports the row of
+  // a required branch before the handler runs. The client of 3.0.0 sends neither `kind` nor `inLauncher`, so each of
+  // its required branches may be a launcher's.
   return fenced === true && (!required || (kind !== undefined && !inLauncher))
 }
 
@@ -104,8 +106,9 @@ export function beforeTimeout(
     return action.phaseOne === 'started' && report.length === 0
   }
   const unreported = names(branchList.filter(isOpen).map(({ action }) => action!.name))
-  // A report shows that the launcher's work was still running at the timeout. Without one, its decision may have failed
-  // to reach the coordinator. A restart after the timeout explains nothing.
+  // Whether an outage of the coordinator may have caused the timeout. It has not if there is a report, which shows that
+  // the launcher's work was still running. Without one, the launcher may have decided in time, and not reached the
+  // coordinator. That needs a change of leader before the timeout, so the last leader must have seen the timeout.
   const afterOutage = report.length === 0 && takenOverAt(record) > 0 && isDecisionObserved(record)
   return { ...(unreported.length > 0 && { unreported }), ...(afterOutage && { afterOutage }) }
 }

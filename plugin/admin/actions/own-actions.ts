@@ -1,6 +1,6 @@
-// Adds to a transaction what follows from its details about the actions of our client: their states, the steps behind a
-// timeout, and the keys that their handlers get. Services pass such a key on to their providers, so a refund by hand
-// needs it.
+// Completes the details of a transaction with what they imply about the actions of our client: their states, the steps
+// behind a timeout, and the keys that their handlers get. Services pass such a key on to their providers, so an
+// operator needs it for a refund by hand.
 import { beforeTimeout, stateOf, withActions } from '../../../tc-core/operator/actions.ts'
 import type { BranchDetail, TransactionDetail } from '../../../tc-core/operator/operator.ts'
 
@@ -18,7 +18,10 @@ export function withOwnActions(transaction: TransactionDetail): TransactionDetai
   return cause?.kind === 'timeout' ? { ...detail, cause: { ...cause, ...beforeTimeout(detail) } } : detail
 }
 
-/** A node of 3.0.0 and its history describe no actions. Their application data tells the same, unless it is cut. */
+/**
+ * The branches, each with its `action`. A node of 3.0.0 and its history do not give that field, so it is then derived
+ * from each branch's application data. That fails for data that was cut to fit into the details.
+ */
 function described({ branchList, status }: TransactionDetail): readonly BranchDetail[] {
   if (branchList.some(({ action }) => action)) return branchList
   const data = branchList.map(({ applicationData }) => applicationData)

@@ -20,14 +20,14 @@ export function forgotten(lists: readonly (readonly ExplainedEvent[])[], noted: 
   const logged = [...new Map(lists.flat().map((one) => [JSON.stringify(one), one])).values()]
   const requested = noted.filter(({ kind, by }) => by !== '' && kind !== 'action')
   return logged.flatMap(({ at, by, event, subject, text, reason }) => {
-    // The cluster also removes dead peers by itself, and then explains that in the text.
+    // The cluster also removes dead peers by itself, which is no person's change. Only such a `leave` has a text.
     if (!Object.hasOwn(CHANGES, event) || (event === 'leave' && text !== '')) return []
     const change = { ...CHANGES[event as HumanEvent], at, by, subject, gateway: '', ...(reason && { reason }) }
     const isNoted = requested.some(
       (one) =>
         one.event === change.event && one.subject === subject && one.by === by && Math.abs(one.at - at) <= SAME_MS
     )
-    // The text must be that of the gateways, which notice the same change.
+    // Gateways notice the same change, and their events are merged with this one. So it needs the text that they give.
     const detail = event === 'upgrade' ? text.replace('protocol ', '') : event === 'settings' ? text : ''
     return isNoted ? [] : { ...change, text: detail }
   })

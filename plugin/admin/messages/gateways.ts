@@ -41,8 +41,8 @@ export async function passOnRoutes(scope: FastifyInstance, { own, audit }: PassO
     const question = asQuestion(request.body.question)
     if (!question) throw new Refused(400, 'body/question is not known')
     const heard = (await own()?.ask(application, question, instance)) ?? { answers: [], hasSilent: false }
-    // The gateway that an operator has called records the retry, and proves itself with the key, without a name.
-    // Anybody else may have passed it by.
+    // Usually an operator has called another gateway, which has audited the retry already. A gateway sends the key, and
+    // no name. A caller with a name has come here directly, so nobody has audited its retry yet.
     if (question.ask === 'retry' && callerOf(request)?.name !== '') {
       const subject = [application, ...question.names, ...question.ids].join(', ')
       const isDone = heard.answers.some(({ retried }) => retried !== undefined)

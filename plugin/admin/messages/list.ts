@@ -47,7 +47,8 @@ export async function listMessages(gateways: readonly AsksServices[], wanted: Wa
   )
   const incomplete = parts.flatMap(({ why }, i): MessageOmission[] => {
     const application = applications[i]!
-    // Most services have no messages at all, so nothing is missed if one without a message here is away.
+    // Most services have no messages at all. So a silent service makes the list incomplete only if the transaction has
+    // a message of that service.
     return why && (senders.has(application) || why === 'too-many') ? [{ application, why }] : []
   })
   const found = parts.flatMap((part) => part.found)
@@ -67,7 +68,10 @@ async function applicationsAt(gateways: readonly AsksServices[]): Promise<string
   return (await Promise.all(gateways.map((gateway) => gateway.applications().catch(() => [])))).flat()
 }
 
-/** `scheduled` stands for a message whose commit is still to come, and `unknown` for one that should have a row. */
+/**
+ * What the branch alone says about its message. It is `scheduled` if the branch's commit is still to come. It is
+ * `unknown` if it should have a row in the outbox by now, because only its service can read that row.
+ */
 function beforeAsking({ xid, status, stage }: TransactionDetail, branch: BranchDetail): MessageView {
   const { name, state } = branch.action!
   const message = { id: `${xid}:${branch.id}`, application: applicationOf(branch), name }
@@ -102,7 +106,8 @@ function partOf(application: string, { xid, transaction }: Wanted, own: readonly
   const withoutRow = own
     .filter(({ id }) => !rows.has(id) && !reported.has(id))
     .map((message) => {
-      // A commit may have stored the message without the coordinator hearing of it.
+      // No instance that declares this message has answered. Once the transaction is decided, even a `scheduled`
+      // message may have a row, because the answer to its commit may not have reached the coordinator.
       if (!isDeclared(message)) return isUndecided ? message : unknown(message, unheard, failure)
       return message.state === 'scheduled' ? message : unknown(message, 'no-row')
     })
@@ -116,7 +121,7 @@ function partOf(application: string, { xid, transaction }: Wanted, own: readonly
   return { found: [...withoutRow, ...reported.values(), ...rows.values().map(view)], why } as const
 }
 
-/** Keeps the order, and leaves out those last that have an error. */
+/** Cuts the list to MAX_MESSAGES, and keeps its order. Messages without an error are left out first. */
 function withinLimit(items: readonly MessageView[]): MessageView[] {
   const rank = ({ error }: MessageView) => Number(error === undefined)
   const kept = new Set(items.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_MESSAGES))

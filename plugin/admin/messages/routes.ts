@@ -36,7 +36,8 @@ export async function messageRoutes(scope: FastifyInstance, options: MessageRout
     async ({ params, query }) => {
       const transaction = await operations.transaction(params.xid)
       const { xid } = transaction ?? params
-      // A message may outlast the memory of its transaction, but its row has only the whole XID.
+      // The coordinator may have forgotten the transaction while its messages are still unsent. The services can then
+      // be asked only with a whole XID, because their rows do not have its number alone.
       if (!xid.includes(':') || xid.length > MAX_ID)
         throw new Refused(404, `there is no transaction ${xid}, and none is remembered`)
       return listMessages(gateways(), { xid, transaction, seen: query.seen?.split(',') ?? [] })

@@ -197,8 +197,8 @@ function gapsOf(trace: Trace, nodes: readonly SpanNode[], decided: number, phase
     // Of this time, only what the services have reported is known.
     if (from < observed) return isWaiting ? 'coordinator' : isReported ? 'application' : 'unknown'
     if (before && errorOf(before) !== '') {
-      // After a request has failed for lack of a leader, its caller chooses when it asks again. So the gap is neither
-      // our time nor certainly the caller's work.
+      // A request has failed for lack of a leader, and the gap lasts until its caller has asked again. Only the caller
+      // knows how long it has paused, and whether it has worked meanwhile. So nobody is charged with the gap.
       if (errorOf(before) === 'leader-lost' || before.below.slice(-1).some((one) => lacksLeader(one) || isLost(one)))
         return 'unknown'
       if (isRmCall(before.name)) return 'rm'

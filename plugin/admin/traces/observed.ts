@@ -15,8 +15,9 @@ export function observedSince({ record }: Trace, nodes: readonly SpanNode[]): nu
   const isUnreached = (span: SpanNode) => errorOf(span) === 'not-connected'
   const first = later.filter((span) => !isUnreached(span)).sort((a, b) => a.start - b.start)[0]
   if (!first) return Number.POSITIVE_INFINITY
-  // A record keeps only the last of several equal failures, so this call may have many earlier twins. The first of
-  // them was made as soon as the service had connected, which is right after the last call that found it absent.
+  // If a call fails several times in the same way, the transaction's record keeps only the last failure. So `first` may
+  // stand for many earlier calls, and the outage may have ended long before it. A leader calls a service as soon as
+  // that connects. So the outage then counts as over at the end of the last call that found no connection.
   const isRepeated = first.process === '' && errorOf(first) !== '' && !first.attributes[Attribute.Untimed]
   if (!isRepeated) return Math.max(takenOver, first.start)
   return Math.max(

@@ -35,7 +35,8 @@ export function timeoutOf(trace: Trace, nodes: readonly SpanNode[], path: readon
 
   const ours = ourTime(path, nodes[0]!.start + allowed)
   if (ours > allowed / 2) return say('mostlyOurs', { part: msText(ours) })
-  // An earlier leader has seen the timeout, and nobody knows any more whether it had been out itself.
+  // An earlier leader has decided the timeout. Whether an outage of the coordinator came before that was lost with that
+  // leader, so the application cannot be blamed.
   if (report.length === 0 && trace.record && !isDecisionObserved(trace.record))
     return sentence('detailsLost', { first: 'timedOut' })
   const { running, unreported, afterOutage } = trace.record ? beforeTimeout(trace.record, report) : {}

@@ -94,14 +94,15 @@ export class MessageAnswers {
     const rows = new Map<string, StoredMessage>()
     let isCut = false
     for (const search of new Set(this.#kinds.values().map(({ outbox }) => this.#searchIn(outbox)))) {
-      // The known ids come first. A handler stores the next message of its chain before its own counts as sent.
+      // Read the known ids before the search for unsent messages. A handler stores the next message of its chain before
+      // its own message counts as sent. So if a known message is read as sent, the search finds its successor.
       const read = async (ids: readonly string[]) => {
         for (const row of await search.find([...new Set(ids)].filter((id) => !rows.has(id)))) rows.set(row.id, row)
       }
       await read(questions.flatMap(({ ids }) => ids))
       const unsent = await search.unsent()
       isCut ||= unsent.isCut
-      // One more than an answer holds shows that it is cut.
+      // Read one row more than an answer can hold, because that row shows that the answer is incomplete.
       await read(questions.flatMap(({ xid }) => unsent.ids.get(xid)?.slice(0, MAX_ROWS + 1) ?? []))
     }
     const byXid = Map.groupBy(rows.values(), ({ xid }) => xid)

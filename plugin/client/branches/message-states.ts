@@ -68,7 +68,10 @@ export function xidOf({ key, xid }: Pick<Message, 'key' | 'xid'>): string {
   return xid ?? (key.startsWith('sent:') ? '' : key.replace(/:[^:]*$/, ''))
 }
 
-/** No name of a message has a space. The column has 64 characters. */
+/**
+ * The name under which a message is stored while it is delayed. It contains a space, which no declared name does, so
+ * the two cannot collide. The column has 64 characters, so the name is cut, and a hash keeps long names apart.
+ */
 export function delayedName(name: string): string {
   return `${[...name].slice(0, 40).join('')}${DELAYED}${hash('sha256', name, 'base64url').slice(0, 11)}`
 }
@@ -83,7 +86,10 @@ export function statesSql(dialect: Dialect) {
   const { table, now } = sqlFor(dialect, 'outbox')
   const hasResult = `(error LIKE CONCAT('"attempt ', attempts, ': %')) IS TRUE`
   const isSuspect = `(error LIKE '"attempt %: ${NO_RESULT}"') IS TRUE`
-  /** Of a delayed message whose delay has begun anew: when it was stored. It has had no attempt, so `error` is free. */
+  /**
+   * When a delayed message was first stored, if `restartDelay` has overwritten `created`. That time is kept in the
+   * column `error`, which is free because the message has had no attempt.
+   */
   const firstCreated = 'CASE WHEN attempts = 0 THEN CAST(error AS DECIMAL(20)) END'
   const is = {
     delayed: `due > ${now} AND name LIKE '%${DELAYED}%'`,
@@ -106,7 +112,7 @@ export function statesSql(dialect: Dialect) {
     /** Its last attempt has no result yet. */
     isOpen: `due IS NOT NULL AND NOT (${hasResult})`,
     isUntried: 'attempts = 0',
-    /** Among the messages whose delay is over. */
+    /** No attempt has failed. Use it only after the delay, because a delayed row may keep a time in `error`. */
     hasNoError: 'error IS NULL',
     isSuspect,
     /** What `messageIn` reads. */
@@ -130,7 +136,11 @@ export function statesSql(dialect: Dialect) {
 
     /** For each repair after a wrong clock, which rows need it, and its assignments. */
     repair: {
-      /** A first attempt is due at once. A later one stays that far ahead, because it may still be running. */
+      /**
+       * A row is due later than any lease or pause allows, so the clock was ahead when it was written. A message
+       * without attempts becomes due at once. Any other waits for `longestMs`, because its attempt may still be
+       * running.
+       */
       cutWait: (longestMs: number) => ({
         where: `due > ${now} + ${longestMs}`,
         set: `due = ${now} + LEAST(attempts, 1) * ${longestMs}`
@@ -140,7 +150,10 @@ export function statesSql(dialect: Dialect) {
         where: `expires IS NULL AND created > ${now} + ${MAX_PAUSE_MS}`,
         set: `error = COALESCE(error, CONCAT(created)), due = ${now} + due - created, created = ${now}`
       },
-      /** The clock has reached the first time again. So it may have been behind when the delay began anew. */
+      /**
+       * Undoes `restartDelay` once the clock has reached the time at which the message was first stored. The clock may
+       * then only have been behind for a while, and the restarted delay would end too early.
+       */
       restoreDelay: {
         where: `${firstCreated} <= ${now}`,
         set: `due = ${firstCreated} + due - created, created = ${firstCreated}, error = NULL`

@@ -4,7 +4,10 @@ import { MAX_PAUSE_MS } from './message-states.ts'
 import { IS_OWN, type Outbox } from './outbox.ts'
 import { BATCH, batchSql } from './tables.ts'
 
-/** With old statistics, the search for a clock that has gone back reads all unsent messages, so it runs this seldom. */
+/**
+ * How often the chores look for delayed messages that were stored before the clock went back (ms). That is seldom,
+ * because this search reads all unsent messages if the database's statistics are old.
+ */
 export const CLOCK_CHECK_MS = 60_000
 
 interface Chore {
@@ -47,7 +50,8 @@ export class OutboxChores {
     if (waking === 'one') tasks.push([this.#pausing, () => this.#change(this.#pausing, 1)])
     if (waking === 'all') tasks.push([this.#pausing, (time) => this.#endPauses(this.#pausing, time)])
 
-    // The locking read fails on a server that is no longer the primary, which ends the connection to it.
+    // This read takes a lock, so that it fails on a server that is no longer the primary. That failure ends the
+    // connection, whereas a plain read would go on succeeding there.
     const anyDue = `SELECT * FROM (SELECT -1 AS task, ${now} AS at, ${unflushedColumn(database.dialect)} AS unused
       FROM ${table} WHERE ${IS_OWN} AND ${is.due} ORDER BY due LIMIT 1 FOR UPDATE SKIP LOCKED) AS found`
     const probes = tasks.map(([chore], i) => `(SELECT ${i}, ${now}, '' FROM ${table} WHERE ${rowsOf(chore)} LIMIT 1)`)
@@ -100,7 +104,11 @@ export class OutboxChores {
     return { name: this.#outbox.name, where: `${is.pausing} AND NOT (${isSuspect})`, set: change.hurry }
   }
 
-  /** Messages may fail again meanwhile. Their pauses grow beyond those that existed at `time`, so this comes to an end. */
+  /**
+   * Makes pausing messages due, batch by batch. A message may fail again meanwhile, and a later batch would find it
+   * again. So only pauses that end within MAX_PAUSE_MS of `time` are ended. Pauses grow with each failure, so such a
+   * message soon falls outside that limit, and the batches come to an end.
+   */
   #endPauses(chore: Chore, time: number): Promise<number> {
     return this.#carryOut({ ...chore, where: `${chore.where} AND due <= ?` }, [time + MAX_PAUSE_MS])
   }

@@ -24,7 +24,8 @@ export async function leftoversOf(
   const source = declaredName(name)
   const none = { kind: 'messages', source, count: 0, oldestMs: 0, examples: [] } as const
   const isDelayed = source !== name
-  // The order decides the index. Many delayed messages would make PostgreSQL take one that has all sent ones too.
+  // The ORDER BY decides which index the database uses. Ordered by `due`, a search among many delayed messages would
+  // make PostgreSQL take an index that has all sent ones too.
   const where = isDelayed
     ? `due < ${now} - ${OVERDUE_MS} ORDER BY due`
     : `${isUnsent} AND (created < ${now} - ${OVERDUE_MS} OR ${is.stopped} OR ${isSuspect}) ORDER BY created`
@@ -56,7 +57,7 @@ export async function leftoversOf(
 
 /** Up to MAX_NAMES names under which the application has rows. */
 export async function storedNames(database: Database, application: string): Promise<string[]> {
-  // DISTINCT would read all rows.
+  // Each statement finds the next name in the index, whereas SELECT DISTINCT would read all rows.
   const next = `SELECT name FROM ${statesSql(database.dialect).table} WHERE application = ? AND name > ? ORDER BY name LIMIT 1`
   const names: string[] = []
   while (names.length < MAX_NAMES) {

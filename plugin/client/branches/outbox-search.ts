@@ -6,10 +6,13 @@ import { declaredName, messageIn, statesSql, xidOf } from './message-states.ts'
 import { IS_OWN, MAX_KEYS } from './outbox.ts'
 import { MAX_NAMES, storedNames } from './outbox-reports.ts'
 
-/** No index leads from a transaction to its chain. So this many unsent rows of each name are read, from either end. */
+/**
+ * No index finds the chained messages of a transaction, because their XID is only in their stored text. So the search
+ * reads this many of the oldest and of the newest unsent rows of each name.
+ */
 export const MAX_SEARCHED = 500
 const NAMES_AT_ONCE = 16
-/** A stored text ends with its details, of which the longest is an XID of 128 characters. */
+/** The end of a stored text, which has the message's `Details`. It has room for an XID of 128 characters. */
 const TAIL = 'RIGHT(input, 300)'
 const XID_IN_TAIL = /[{,]"xid":("(?:[^"\\]|\\.)*")(?:,"traceparent":"[^"]*")?(?:,"isTimer":true)?\}$/
 
@@ -46,7 +49,8 @@ export class OutboxSearch {
     )
     const all = new Map([...oldest, ...newest].map((row) => [row.id, row]))
     const byXid = Map.groupBy(all.values(), ({ xid }) => xid)
-    // Rows with the same time have no order, so the two ends must pass each other.
+    // The oldest and the newest rows cover all rows of a name only if their times overlap. Equal times do not prove
+    // that, because rows with the same time come in any order.
     const hasGap = full.some(([name, first]) => {
       const last = newest.filter((row) => row.name === name).map(({ created }) => created)
       return last.length === MAX_SEARCHED && Math.min(...last) >= Math.max(...first.map(({ created }) => created))

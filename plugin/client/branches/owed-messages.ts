@@ -55,7 +55,10 @@ export class OwedMessages {
     return this.#forgotten > 0 || (this.#due.values().next().value ?? Infinity) <= count
   }
 
-  /** No message is due for its first attempt, so other processes have taken all up to this `count`. */
+  /**
+   * Forgets the messages up to the number `count`. Call it when the outbox has no message that is due for its first
+   * attempt, because that shows that each of them has had one, here or in another process.
+   */
   settle(count: number): void {
     if (count === this.count) this.#forgotten = 0
     for (const [key, number] of this.#due) {

@@ -64,7 +64,8 @@ export function planAction(type: ActionType, caller: Caller): Plan {
     },
     reports: reportsOf(guard, isRequired),
     returns,
-    // An unseen commit would notice a lost row only after the answer.
+    // Nobody waits for an unseen commit, so it would notice a lost row only after the launcher's caller has its answer.
+    // So the launcher looks for the row before it commits.
     checks: hasFence && isUnseen ? 'row' : returns === 'afterHandler' ? 'note' : 'nothing',
     commits: hasFence && kind !== 'tcc' ? 'mark' : 'handler',
     isPrecondition
@@ -74,16 +75,25 @@ export function planAction(type: ActionType, caller: Caller): Plan {
 const ROW_AT_REGISTRATION = { none: 'unreported', lock: 'pending', lease: 'possible' } as const
 
 /**
- * Phase two must tell a lost row from a phase one that never ran. With external effects, it must also tell a lost
- * success from a crash. One report does for both: it comes before the handler if the branch is required anyway, and
- * otherwise afterwards. A required branch with local effects needs none, because its rollback may be repeated.
+ * When the client tells the coordinator that the fence's row is written. Without that report, phase two could not tell
+ * a lost row from a phase one that never ran.
+ *
+ * With external effects, phase two must also tell a lost success from a crash in the handler. One report serves both
+ * purposes. A required branch commits only if its handler has succeeded, so its report can leave before the handler.
+ * Any other branch reports after the handler, and the report then also confirms the success.
+ *
+ * A required branch with local effects is an idempotency key. It needs no report, because its rollback runs even if its
+ * row is missing.
  */
 function reportsOf(guard: Plan['guard'], isRequired: boolean): Plan['reports'] {
   if (guard === 'lease') return isRequired ? 'beforeHandler' : 'beforeReturn'
   return guard === 'lock' && !isRequired ? 'afterHandler' : 'never'
 }
 
-/** A key has no role, because it must be freed last. A participant cannot know whether an action has called it. */
+/**
+ * A branch without a role keeps its place in a rollback. So a key has none, because it must be freed last. A
+ * participant cannot know whether an action of its caller has called it, so its step counts as an `innerStep`.
+ */
 function roleOf({ kind, effects, joinsNested }: ActionType, caller: Caller): BranchRole | undefined {
   if (kind === 'message') return 'action'
   if (kind === 'tcc') return joinsNested ? 'outerAction' : 'action'

@@ -17,7 +17,10 @@ export class Quarantine {
     this.#isQuiet = isQuiet
   }
 
-  /** A busy process may never be quiet, and a suspect is never given up. So it waits for that only for a while. */
+  /**
+   * Whether this suspect may be sent now. It waits until the client is quiet. But a busy process may never be quiet,
+   * and no message is given up. So a suspect that has been due for MAX_PAUSE_MS is sent beside the others.
+   */
   admits({ dueAt, readAt }: Message): boolean {
     return !this.#isTaken && (this.#isQuiet() || readAt - dueAt! > MAX_PAUSE_MS)
   }

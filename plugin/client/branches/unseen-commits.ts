@@ -8,7 +8,10 @@ import { GlobalStatus } from '../../../tc-core/wire/messages/codes.ts'
 import type { Branch, Resources } from '../connection/resource.ts'
 import type { Transactions } from '../transactions/transaction.ts'
 
-/** Commits may go to another process, so a bound is needed. The coordinator lets no more wait for one resource. */
+/**
+ * The most transactions whose commits are expected. A commit may go to another process, and its entry would then stay
+ * here. The coordinator lets no more calls than this wait for one resource.
+ */
 const REMEMBERED_TRANSACTIONS = MAX_CALLS_IN_LINE
 /** The first and the longest pause between two questions about a transaction (ms). */
 const PAUSES = [10, 500] as const
@@ -77,7 +80,10 @@ export class UnseenCommits {
     }
   }
 
-  /** Those commits may be waiting for this handler, for another that asks too, or for this transaction's rows. */
+  /**
+   * False inside a handler of phase two or an open transaction, where waiting could deadlock. The expected commits may
+   * be waiting for that handler, for another handler that waits here too, or for the rows of that transaction.
+   */
   get #mayWait(): boolean {
     const { kind, servedXid } = this.#transactions.place()
     return !servedXid && kind !== 'working'

@@ -46,7 +46,7 @@ export function patchLibrary(library: Library, log: Logger): void {
   search.patchAll()
 }
 
-/** Catches up with the modules that were loaded amid others. It costs nothing if there are none. */
+/** Patches the copies that the app has loaded since the last search. It costs nothing if no module is new. */
 export function patchNewCopies(): void {
   if (!hasNewModules) return
   hasNewModules = false
@@ -63,7 +63,8 @@ function onRequire(message: unknown): void {
   if (!isNew(event)) return
   hasNewModules = true
   const path = String(event.id).replaceAll(sep, '/')
-  // No ES module is loaded here, because it may be the one that has asked for this module.
+  // Patch only what is loaded already. `patchAll` would also load ES modules, and one of those may be the module that
+  // is still loading, and has asked for this one.
   for (const [{ name }, search] of searches) if (path.includes(name)) search.patchListed()
 }
 

@@ -2,7 +2,10 @@
 // `given`, which has a column for each parameter, and a row for each statement with its number `n`.
 import type { Values } from './queries.ts'
 
-/** Not zero, because a table that grows takes a short lock too. */
+/**
+ * How long a shared statement waits for a lock before each of its statements runs alone. It must allow a short wait,
+ * because the database also takes a brief lock when a table grows.
+ */
 const LOCK_TIMEOUT = '10ms'
 
 /** The forms that can be shared. Each is one line. */

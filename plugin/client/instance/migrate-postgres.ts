@@ -44,7 +44,8 @@ export async function applyToPostgres(
  */
 async function inTurn(session: Session, limits: Limits, work: () => Promise<unknown>): Promise<void> {
   const end = performance.now() + 1_000 * limits.migrationSeconds
-  // The server goes on with a build whose process has been killed.
+  // PostgreSQL goes on building an index after the migrating process has been killed, although that process's lock is
+  // gone. So also wait until no such build runs.
   const isBuilding = `SELECT FROM pg_stat_progress_create_index JOIN pg_stat_activity USING (pid, datname)
     WHERE datname = current_database() AND query LIKE '/* fastify-seata migrate %'`
   for (;;) {

@@ -63,8 +63,9 @@ export function watchGrpc(calls: Calls, log: Logger): () => void {
 
 /** Returns the channel for one call of the app. */
 function watchChannel(channel: Channel, method: Method): Channel {
-  // An interceptor may start the call later, and a shared connection answers in the context of any of its callers. The
-  // app's callback would then make its next call with another request's XID.
+  // Keep the caller's async context for the start of the call, and for its listener. An interceptor may start the call
+  // later from other code, and a shared connection answers in the context of any of its callers. Without this, the
+  // app's callback could make its next call with another request's XID.
   const inCaller = AsyncLocalStorage.snapshot()
   function createCall(...args: unknown[]): GrpcCall {
     const call = channel.createCall(...args)
@@ -84,7 +85,10 @@ function watchChannel(channel: Channel, method: Method): Channel {
   return Object.create(channel, { createCall: { value: createCall } })
 }
 
-/** A target has no scheme of HTTP, so either one lists it. Of several addresses, each must be listed. */
+/**
+ * The origin in `propagateTo` that matches the channel's target, if there is one. A target has no scheme of HTTP, so
+ * both `http:` and `https:` match. If the target has several addresses, each must be listed.
+ */
 function listedOrigin(channel: Channel, origins: ReadonlySet<string>): string | undefined {
   // Behind a proxy, `getTarget` names the proxy.
   const target = channel.internalChannel?.options?.['grpc.http_connect_target'] ?? channel.getTarget()

@@ -85,7 +85,11 @@ export class ActionLog {
     if (this.#unreported.length < MAX_SUCCEEDED) this.#unreported.push({ branchId, report })
   }
 
-  /** For a timeout, which would otherwise be laid on these branches. The rollback may end before our request for it. */
+  /**
+   * Reports those successes now, at the transaction's timeout. Otherwise operators would be told that these branches
+   * were still running. The request for the rollback cannot carry them, because the coordinator may have ended the
+   * transaction before it arrives.
+   */
   reportUnreported(): void {
     for (const { report } of this.#unreported.splice(0)) report()
   }

@@ -58,7 +58,8 @@ export function runAsJob<T>(
   runsAtBind: number,
   job: (optional: OptionalWork | undefined) => T
 ): T {
-  // Other code has bound the handle while this `mayFail` was running already, and so for a job of its own.
+  // If the inherited `mayFail` was running already when the handle was bound, `bound` tells the truth. Either the
+  // handle was bound inside that run, or other code has bound it for a job of its own.
   if (!inherited || inherited.number <= runsAtBind) return job(bound)
   const frame = frameOfMayFail()
   if (frame && !frame.isAsync()) return job(inherited)

@@ -19,7 +19,10 @@ export function shownKey(key: string): string {
 const isBlock = (key: string): boolean =>
   /^seata$/i.test(key) || PATTERNS.some((pattern) => nameOf(pattern.key).startsWith(`${nameOf(key)}.`))
 
-/** YAML takes the only line of a block for the block's value, if that line lacks a plain colon and space. */
+/**
+ * Turns a mistyped line of YAML into a key without a value, so that it gets the same warning. If the only line of a
+ * block lacks a plain colon and space, as `mode=db` below `store:` does, YAML takes it for the value of the block.
+ */
 function asWritten([key, text]: [string, string]): [key: string, text: string] {
   return !exists(key) && isBlock(key) && /^[\w.-]+[^\w.-]/.test(text) ? [`${key}.${text}`, ''] : [key, text]
 }

@@ -42,7 +42,10 @@ export interface Pass {
   failed: BranchCall[] | null
   /** An RM has only said "not yet". */
   isPostponed: boolean
-  /** A branch that was called before its turn, and has failed for good. The pass goes on until that turn. */
+  /**
+   * A branch that a commit has called ahead of its turn, and that has failed for good. The pass still commits the
+   * branches before it, and gives up only when that turn has come: see transactions/unseen-commits.ts.
+   */
   refusing: Branch | null
 }
 
@@ -220,7 +223,10 @@ export const SPARE_FRESH_MS = 1_000
 /** Stands for the idempotency key of a begin whose record was lost, and which a later leader made up from its spare. */
 export const ADOPTED = -1n
 
-/** Whether the real begin was up to `SPARE_FRESH_MS` later than `beginTime`. The timeout is longer by that time. */
+/**
+ * Whether a later leader has made the transaction from a spare XID. Its real begin was then up to `SPARE_FRESH_MS`
+ * later than `beginTime`, so its timeout is longer by that time.
+ */
 export const isAdopted = ({ idempotencyKey }: Pick<Session, 'idempotencyKey'>): boolean => idempotencyKey === ADOPTED
 
 export class Session implements Timed {

@@ -7,7 +7,7 @@ import { needsNoCommit } from '../model/modes.ts'
 import type { Context } from '../step/context.ts'
 import { keeps } from '../step/rules.ts'
 
-/** A commit asks about all branches after each answer, and must not parse their data each time. */
+/** Caches `isMarked`. A commit asks about all branches after each answer, and would parse their data each time. */
 const marks = new WeakMap<Branch, boolean>()
 
 export function isUnseen(branch: Branch): boolean {

@@ -18,18 +18,21 @@ export interface Applicant {
   readonly xid: string
   /** See `Writers.depth`. */
   readonly depth: number
-  /** A service on the way here has not our client, so the depth may be greater. */
+  /** A service without our client is among the callers. It has passed no depth on, so the true one may be greater. */
   readonly mayBeDeeper: boolean
   readonly mayCall: boolean
   /** See `PhaseOneRequest.hasCalled`. */
   hasCalled(): boolean
-  /** It takes no slot, because it must not wait for the slot of the handler that calls it. */
+  /** Another action's handler calls this one. It takes no slot, because it could wait for that of its own caller. */
   readonly isNested: boolean
 }
 
 type AppPool = Pick<Database, 'size' | 'name' | 'isExhausted' | 'withConnection'>
 
-/** Handlers that make no calls wait in the last line, and callers in that of their depth. */
+/**
+ * Applicants wait in numbered lines. One that may call a service waits in the line of its depth, and all others wait in
+ * this last line.
+ */
 const NO_CALLS = MAX_DEPTH + 1
 const lineOf = ({ mayCall, depth }: Applicant): number => (mayCall ? depth : NO_CALLS)
 
@@ -83,8 +86,9 @@ export class PhaseOnePool {
   }
 
   /**
-   * The reserved slots do not suffice in a small pool, beyond MAX_DEPTH, beside nested handlers, or if the depth is not
-   * known. A joined request that has to wait is watched for these cases. Returns a function that ends the watch.
+   * Refuses a joined request that seems to be deadlocked. The slots that are left to greater depths do not prevent that
+   * in a small pool, beyond MAX_DEPTH, beside nested handlers, or if the depth is not known. So each joined request
+   * that has to wait is watched. Returns a function that ends the watch.
    */
   #watch(applicant: Applicant, refuse: (error: Error) => void): (() => void) | undefined {
     const { xid, depth, mayBeDeeper, isNested } = applicant
@@ -104,7 +108,10 @@ export class PhaseOnePool {
     return stop
   }
 
-  /** The lines up to each depth share a limit, which grows by one slot from each depth to the next. */
+  /**
+   * Whether an applicant of this line may take a slot now. The lines up to each depth share a limit, which grows by one
+   * slot from each depth to the next. So shallower requests can never take the last slot of a deeper one.
+   */
   #admits(line: number): boolean {
     const forLaunchers = Math.max(Math.ceil(this.#slots / 2), this.#slots - MAX_DEPTH)
     let held = 0

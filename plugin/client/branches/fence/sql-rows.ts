@@ -45,7 +45,7 @@ export class SqlRows implements FenceRows<SqlSession> {
   readonly #pools: Pools
   readonly #holders: RowHolders
   readonly #phaseOnePool: PhaseOnePool
-  /** Leaves one connection to the client's other statements. */
+  /** Limits the handlers of phase two, so that one connection stays free for the client's other statements. */
   readonly #phaseTwoSlots: Slots
   #sql: Statements
 
@@ -59,7 +59,7 @@ export class SqlRows implements FenceRows<SqlSession> {
     this.#sql = statementsOf(pools.own.dialect, FENCE_TABLE)
   }
 
-  /** Also finds the table. */
+  /** On PostgreSQL, this also looks up the name under which the later statements reach the table. */
   async check(): Promise<void> {
     const { dialect } = this.database
     try {
@@ -167,13 +167,14 @@ export class SqlRows implements FenceRows<SqlSession> {
     const pool = this.#phaseOnePool
     // With XA, joined requests have connections of their own, so no slots need to be left to them.
     const mayCall = !joined.caller && request?.mayCall === true
-    // The calls of this request count as deeper from now on.
+    // The handler may hold a connection during its calls, so the services that it calls get a greater depth.
     if (mayCall) request.writers.usesPool = true
     const { depth = 0, mayLackNames = false } = request?.writers ?? {}
     const hasCalled = () => request?.hasCalled() === true
     const applicant = { xid, depth, mayBeDeeper: mayLackNames, mayCall, hasCalled, isNested }
     const usual: Pick<Database, 'withConnection'> = { withConnection: (use) => pool.withConnection(applicant, use) }
-    // The requests that hold the pool, or wait for a slot, may be waiting for this one.
+    // The requests that hold the pool's connections may be this one's callers, and so may be waiting for it. While the
+    // pool is full, a joined request may therefore take a connection of the extra pool for its depth.
     const extra = joined.for()
     return extra && (app.isExhausted || pool.isFull) ? useFirst([usual, extra], run) : usual.withConnection(run)
   }

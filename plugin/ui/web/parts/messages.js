@@ -27,7 +27,7 @@ const TONES = {
   unknown: 'held'
 }
 const EVERY_MS = 3_000
-/** Without a message that is on its way, this many reads are left out. */
+/** While no message can change its state any more, this many reads in a row are skipped. */
 const QUIET_SKIPS = 10
 /** The most chained messages that stay in the list after they are sent. Their ids travel in the address. */
 const MAX_SEEN = 20
@@ -47,7 +47,7 @@ export function Messages({ xid, of }) {
   )
   const { data, reload } = live
   const own = of?.branchList.filter(({ action }) => action?.kind === 'message') ?? []
-  // A decision or a new message arrives at once, and the list would only follow with the next read.
+  // The page hears of a decision or a new message at once. Read the list then too, or it would lag behind the page.
   useEffect(() => {
     if (data !== null) reload()
   }, [of?.status, own.length])

@@ -84,7 +84,8 @@ export async function followLoginLink() {
 
 /** Resolves with false if the server has not confirmed it. Only the server can delete the cookie. */
 export async function logOut() {
-  // The page closes its streams, which the server would otherwise cut off. If the logout fails, it polls instead.
+  // This event makes the page close its streams, which the server would otherwise cut off. If the logout fails, the
+  // page goes on by polling.
   document.dispatchEvent(new Event('logout'))
   const response = await ask('DELETE', 'session').catch(() => null)
   // 401 means that the session has ended already.
