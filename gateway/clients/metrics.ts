@@ -111,8 +111,8 @@ export class GatewayMetrics {
   answered(type: number, failure: Failure | null, seconds: number | undefined, traceId: string | undefined): void {
     const requests = this.#of(type)
     if (seconds !== undefined) requests.seconds.add(seconds, traceId)
-    // Clients try again after a conflict, so only the end of the transaction tells whether they have failed.
-    // The hold is a problem of its own, which ends as soon as it is over.
+    // Two failures do not count as refusals. Clients try again after a lock conflict, so only the end of the
+    // transaction tells whether they have failed. A hold is reported as a problem of its own, which ends with the hold.
     if (failure && !isLockConflict(failure.exception) && failure.message !== ON_HOLD)
       this.#countRefusal(requests.name, failure.message, limitIn(failure.message))
     else this.attempts.count(requests.name)

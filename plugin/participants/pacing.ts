@@ -31,7 +31,10 @@ interface Failures {
 }
 
 interface CallbackFailures extends Failures {
-  /** A repair after this many ends the pause. Infinite if the callback was only postponed. */
+  /**
+   * The value of `#repairs` at the last failure. The pause ends early once that count is higher. It is infinite if the
+   * callback was only postponed, because no repair ends such a pause.
+   */
   readonly repairs: number
 }
 

@@ -47,7 +47,8 @@ export async function announcementOf(context: GatewayContext): Promise<Announcem
     isListed = true
   }
   const followReadiness = () => {
-    // This gateway may hear of those others only after it has listed itself.
+    // A gateway that leaves its clients to other servers must not be listed. It may hear of those servers only after it
+    // has listed itself, and then withdraws.
     const isLeftToOthers = backend.leavesClientsToOthers?.() === true
     if (isLeftToOthers && isListed) {
       backend.withdraw()

@@ -66,8 +66,9 @@ export async function peerBackend(options: BackendOptions & { readonly tls: Tls 
     node.health.members.flatMap((one) => (one.up ? [] : `no link to ${one.name} at ${tunnels.tried(one)}`))
   const troubles = () => {
     const all = peer.troubles()
-    // Until it has joined, the node does not say that it waits for its store. Anybody may read this, and the failure's
-    // message names the database, and perhaps its user.
+    // Until it has joined, the node does not say that it waits for its store, so that is added here. Anybody may read
+    // these troubles. So they have only the kind of the failure, whose message names the database, and perhaps its
+    // user.
     const waits = storage.failure ? [outageText(storage.failure.kind)] : []
     return all.length > 0 ? [...waits, ...all, ...failedLinks()] : []
   }

@@ -134,7 +134,7 @@ export function restore(backup: CheckedBackup, options: RestoreOptions): Promise
   })
 }
 
-/** Whether a store is on hold, as it is after the planned move of a coordinator that was. */
+/** Whether a restored store is on hold. Even after a planned move it is, if the coordinator was on hold before. */
 export function isOnHold({ cluster, first, clock }: Pick<RestoreOptions, 'cluster' | 'first' | 'clock'>) {
   const calls = new StoreCalls(cluster, clock)
   // The hold of fragment 0 is the last to end.

@@ -50,7 +50,10 @@ const SLICE = 32
 /** The history is in no hurry: it waits this many times longer than the log before it tries again. */
 const RETRY_SLOWDOWN = 20
 
-/** An end that only the log tells is a guess, which the details may still move. */
+/**
+ * Whether an end may fall into the filter's period. The time of an end that was recovered from the log is a guess,
+ * which the transaction's details may still correct, so such an end always passes.
+ */
 const mayCount = ({ counted }: Filter, { at, isRecalled }: End) => !counted || isRecalled || at >= counted.from
 
 /** What the history needs of the log. */

@@ -64,8 +64,9 @@ export async function untilVacant(
 }
 
 /**
- * The same for a peer or a node, which waits only while the leader is no member of the cluster. Among members it may
- * lead, because it then serves their begins. A server without peers cannot pass its begins on.
+ * Like `untilVacant`, for a peer or a node. It waits only while the store's leader is no member of the cluster, and so
+ * is a server without peers. Such a server cannot pass its begins on to another leader, so it must keep the lead.
+ * Members can, so this process may lead beside them, and then serves their begins.
  */
 export function untilNodeMayJoin(storage: Storage, node: string, options: VacancyOptions): Promise<void> {
   const { cluster, signal } = options

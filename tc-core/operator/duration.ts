@@ -32,7 +32,10 @@ function isAwaited(course: Course, { branch }: TransactionEvent): boolean {
   return !isCommit(course) || delaysCommit(course.branchList?.find(({ id }) => id === branch))
 }
 
-/** An XA branch that its database does not know may have been finished long ago. */
+/**
+ * Whether the answer shows that the branch was still unfinished. XAER_NOTA does not, because a database also gives that
+ * answer for an XA branch that was finished long ago.
+ */
 const isRefusal = ({ kind, status = '' }: TransactionEvent) =>
   kind === 'answer' && status.includes('Failed') && !status.includes('XAER_NOTA')
 

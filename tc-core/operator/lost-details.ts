@@ -17,7 +17,8 @@ export function withLosses(detail: TransactionDetail): TransactionDetail {
   if (since === 0 && isEndObserved(detail)) return detail
   // Versions up to 1.0 stored no flag. They dated the change of leader back to the end that they had made up.
   if (ended !== null && (!isEndObserved(detail) || since === ended)) {
-    // The change of leader explains why calls come so late.
+    // The end is not known, so its event goes. The change of leader stays if any event has a measured time, because it
+    // explains why those calls come so late.
     const unknown = events.some(({ took }) => took !== undefined) ? ['end'] : ['leader', 'end']
     const known = events.filter(({ kind, at }) => !unknown.includes(kind) && !(kind === 'decision' && at === ended))
     const branchList = detail.branchList.map((branch) => recalled(detail, branch))
@@ -37,8 +38,8 @@ function recalled(detail: TransactionDetail, branch: BranchDetail): BranchDetail
 }
 
 /**
- * Whether its service has confirmed phase two. The log does not say so, but it notes every other way in which a branch
- * is removed, except by the engine of a saga.
+ * Whether the branch's service has confirmed phase two. The log does not say so directly. But it notes every other way
+ * in which a branch is removed, except by the engine of a saga. So a removal without such a note was confirmed.
  */
 function wasFinished({ ended, status, events, branchList }: TransactionDetail, { id, done }: BranchDetail): boolean {
   if (status === 'Finished' || isOfEngine({ branchList })) return false

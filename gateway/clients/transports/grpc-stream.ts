@@ -72,7 +72,10 @@ export class GrpcStream extends EventEmitter implements ClientStream {
     stream.on('close', () => this.#closed())
   }
 
-  /** After 2.7, Java's headers are valid. Other clients announce an earlier version, as the manual asks. */
+  /**
+   * Up to 2.7, Java's client is recognized by its invalid headers. Later ones send valid headers, so they are
+   * recognized by their version. The manual asks all other clients to announce an earlier one.
+   */
   announced(version: number): void {
     if (version >= V2_7_0) this.transport = GRPC_OF_JAVA
   }

@@ -4,7 +4,7 @@ import type { Action } from '../../../tc-core/operator/operator.ts'
 
 type Choice = Pick<Action, 'action' | 'outcome'>
 
-/** `mark` has an outcome too, but the coordinator refuses any other than the decision. */
+/** Whether the action chooses an outcome. `mark` only repeats one, because any other than the decision is refused. */
 export const declares = ({ action, outcome }: Choice): boolean => outcome !== undefined && action !== 'mark'
 
 export const nameOf = (choice: Choice): string =>

@@ -85,7 +85,8 @@ export async function candidatesOf(
   // out traces with neither a name nor an application, which only the span of the begin or of the transaction itself
   // has.
   const isUnrecorded = ({ head }: Pick<Candidate, 'head'>) => !counts.history || head.isJava
-  // The history knows better whether a leader has lost the times, and when a stuck rollback counts.
+  // Whether the spans alone can say when a transaction counts. Otherwise it is taken from the history, which knows
+  // whether a leader has lost its times, and from when on a stuck rollback counts.
   const isPlain = (head: TraceHead) =>
     head.isConfirmed && !(head.status.includes('Rollback') && (head.isHindered || head.givenUp))
   const sampled = traces
@@ -190,12 +191,13 @@ const withoutEllipsis = (name: string) => name.replace(/…$/, '')
  */
 function searchOf(filter: TraceFilter, counts: Counts, outcome?: Outcome): TransactionFilter {
   const { name, application, minMs } = filter
-  // The history goes by the begin, and the counts know how long before the period that may have been.
+  // The history is searched by the time of the begin, but a transaction that ends in the period may have begun before
+  // it. So the search goes back by the longest duration that the counts know.
   const durations = counts.reports.flatMap(({ names }) => names.map(({ slowest }) => slowest[0]?.[0] ?? 0))
   const period = { from: Math.floor(counts.from - durations.reduce((a, b) => Math.max(a, b), 0)), to: counts.to }
   if (!name && !application && !minMs) return period
   const longEnough = minMs ? { olderThan: Math.floor(minMs) } : {}
-  // An estimate may lack a name or a minute that has a fitting transaction.
+  // Estimated counts may lack a name or a minute that has a fitting transaction, so they cannot narrow the search.
   if (counts.reports.some(({ isEstimate }) => isEstimate)) return { ...period, ...longEnough }
   const isWanted = (tally: Tally) => tally.outcome === (outcome ?? tally.outcome)
   const tallies = counts.reports.flatMap(({ names }) => names.filter(isWanted))

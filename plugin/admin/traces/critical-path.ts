@@ -39,7 +39,10 @@ export interface Period {
 export const isConflict = (span: SpanNode | undefined): boolean => errorOf(span).startsWith('LockKeyConflict')
 const lacksLeader = (span: SpanNode) =>
   span.name === SpanName.Park || (span.name === SpanName.Link && errorOf(span) === 'unavailable')
-/** Until it was lost, the leader may have been waiting for a service, for the store, or for nothing. */
+/**
+ * A request to a leader that was lost before it answered. Nobody knows whether that leader was waiting for a service,
+ * for the store, or for nothing.
+ */
 const isLost = (span: SpanNode) => span.name === SpanName.Link && ['lost', 'uncertain'].includes(errorOf(span))
 const isFailedCall = (span: SpanNode | undefined) => isRmCall(span?.name ?? '') && errorOf(span) !== ''
 const isDecision = ({ name }: SpanNode) => isRmCall(name) || /Global(Commit|Rollback|Report)$/.test(name)
@@ -194,7 +197,8 @@ function gapsOf(trace: Trace, nodes: readonly SpanNode[], decided: number, phase
   return (from: number, to: number, before: SpanNode | undefined, after: SpanNode | undefined): Kind => {
     const isReported = from < decided && phaseOne.isReported && phaseOne.workAt(from).part !== undefined
     const isWaiting = from < decided && phaseOne.isWaiting(from)
-    // Of this time, only what the services have reported is known.
+    // This gap began before the transaction was watched without a break (see observed.ts). So nothing is inferred about
+    // it, and only the reports of services can explain it.
     if (from < observed) return isWaiting ? 'coordinator' : isReported ? 'application' : 'unknown'
     if (before && errorOf(before) !== '') {
       // A request has failed for lack of a leader, and the gap lasts until its caller has asked again. Only the caller

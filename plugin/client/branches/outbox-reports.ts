@@ -24,8 +24,8 @@ export async function leftoversOf(
   const source = declaredName(name)
   const none = { kind: 'messages', source, count: 0, oldestMs: 0, examples: [] } as const
   const isDelayed = source !== name
-  // The ORDER BY decides which index the database uses. Ordered by `due`, a search among many delayed messages would
-  // make PostgreSQL take an index that has all sent ones too.
+  // The ORDER BY decides which index the database uses, and `created` leads to that of the unsent messages. Otherwise a
+  // table with many delayed messages would make PostgreSQL take an index that has all sent ones too.
   const where = isDelayed
     ? `due < ${now} - ${OVERDUE_MS} ORDER BY due`
     : `${isUnsent} AND (created < ${now} - ${OVERDUE_MS} OR ${is.stopped} OR ${isSuspect}) ORDER BY created`

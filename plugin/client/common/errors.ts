@@ -13,7 +13,7 @@ export type SeataErrorCode =
   | 'SEATA_ROLLBACK_ONLY'
   | 'SEATA_TIMEOUT'
   | 'SEATA_LOCK_CONFLICT'
-  /** A pool in XA mode has had no free connection for too long. */
+  /** A pool in XA mode has had no free connection for too long, or actions that call services hold the pool. */
   | 'SEATA_POOL_FULL'
   | 'SEATA_TRANSACTION_ENDED'
   | 'SEATA_NO_TRANSACTION'
@@ -34,7 +34,7 @@ export type SeataErrorCode =
   | 'SEATA_FENCE_UNAVAILABLE'
   /** The local transaction of a handler had ended when the handler returned. */
   | 'SEATA_LOCAL_TRANSACTION_LOST'
-  /** An HTTP call that carried the XID, or should have, ended in 5xx or without a whole answer. */
+  /** A call of HTTP or gRPC that carried the XID, or should have, ended in 5xx or without a whole answer. */
   | 'SEATA_CALL_FAILED'
   /** A route tried to bypass Fastify's hooks before its transaction was committed. */
   | 'SEATA_NOT_COMMITTED'

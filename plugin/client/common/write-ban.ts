@@ -6,7 +6,10 @@ export interface WriteBan {
   isInForce(): boolean
   /** Returns the error for a write, which is then not sent. */
   refuse(): Error
-  /** The writes would outlast a rollback in another process. Work that asks to run outside or alone may do that. */
+  /**
+   * The ban exists because the rollback of a calling service would not undo the writes. Code that explicitly asks to
+   * run outside that caller's transaction is exempt: see `underCallersBan`.
+   */
   readonly isForCaller?: true
 }
 

@@ -12,7 +12,10 @@ export class JoinedPools {
     this.#byDepth = Array.from({ length: MAX_DEPTH }, () => app.copy(size, true, 'joined requests'))
   }
 
-  /** Undefined for a launcher. The request's own calls count as deeper from now on. */
+  /**
+   * The pool for the depth of this request; undefined for a launcher. The request may hold a connection from now on, so
+   * the services that it calls get a greater depth.
+   */
   for(request = this.caller?.()): Database | undefined {
     if (!request) return undefined
     request.usesPool = true

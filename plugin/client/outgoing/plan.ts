@@ -61,7 +61,9 @@ function planUnlisted({ kind, isInPhaseOne }: CallerPlace, transaction: ManagedT
   const { handler, hasOutsideWrite } = transaction.outermost
   // Without a running handler, the code may have merely inherited its context, as the timer of an exporter does.
   if (!outsideWriteOf || !handler?.isRunning) return UNTOUCHED
-  // The caller is being told to repeat the request. After an earlier write it is not, and this one may be the refund.
+  // If the route's answer has been replaced, its caller is being told to repeat the request, and this write would then
+  // happen twice. After an earlier outside write, the caller gets no such invitation, and this call may be the refund
+  // of that write. So only a first write is refused.
   return handler.isReplaced && !hasOutsideWrite ? { kind: 'refuse', transaction } : { ...UNTOUCHED, outsideWriteOf }
 }
 

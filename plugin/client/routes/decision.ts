@@ -55,7 +55,8 @@ export class RouteDecision implements Facts {
     const { transaction } = this
     if (!transaction.isLauncher && isRefusal(status, this)) {
       transaction.markFailed(this.failure?.cause ?? refusalWith(status))
-      // Running work ends first, because the caller may go on if it leaves nothing.
+      // Wait until the running work has ended. The caller may go on after this refusal, but only if the request has
+      // left no work, and that is not known earlier.
       await transaction.complete().catch(() => {})
       return undefined
     }

@@ -1,5 +1,6 @@
-// A read from inside a transaction may pass a route that does not join. But a method does not prove that a handler only
-// reads, and its write would outlast the caller's rollback. So the handler's writes are refused.
+// A caller inside a transaction may send a read, such as a GET, to a route that does not join. But the HTTP method does
+// not prove that the handler only reads, and a write would outlast the caller's rollback. So the handler's writes are
+// refused.
 import type { FastifyReply, HookHandlerDoneFunction } from 'fastify'
 import { withWriteBan } from '../common/write-ban.ts'
 import { hasOffer, isFromTrustedTransaction, refuseWriteOfRead, type Trust } from './incoming.ts'
@@ -19,8 +20,9 @@ export function guardRead(reply: FastifyReply, trust: Trust | undefined, next: H
 function banWrites(reply: FastifyReply, handler: () => void): void {
   let isAnswered = false
   let refusal: Error | undefined
-  // Hooks are no part of the handler's work. A handler that has caught the refusal has lost its write, and a caller in
-  // Java sees only the status.
+  // The ban ends with the handler's answer, because the hooks that follow are no part of its work. If the handler has
+  // caught the refusal, its write is lost nevertheless. The refusal then replaces its answer, because a caller in Java
+  // sees only the status.
   beforeFirstSend(reply, (payload) => {
     isAnswered = true
     return refusal ?? payload

@@ -8,9 +8,13 @@ import { hash } from 'node:crypto'
 
 const NAME = /[\w-]+/g
 const NAME_LENGTH = 11
-/** Among the names: an earlier caller has passed on none, so others may have written too. */
+/**
+ * A mark among the header's names. It says that an earlier caller has passed on none, so the list may be incomplete.
+ */
 const UNKNOWN = 'and-unknown'
-/** Among the names. Clients that do not know it skip it, because it has not the length of a name. */
+/**
+ * The depth travels among the header's names. Clients that do not know it skip it, because its length is not a name's.
+ */
 const DEPTH = /\bdepth\.([2-9])\b/
 export const MAX_DEPTH = 3
 /** Further names are left out, so that the header stays below 2.4 KB. */
@@ -26,7 +30,7 @@ export class Writers {
   isIndependent = false
   /** This request has written. */
   hasOwnWrite = false
-  /** This request has used a pool in XA mode, so it may hold a connection during its calls. */
+  /** This request may hold a connection during its calls: in XA mode, or in an action with `nested: 'join'`. */
   usesPool = false
   /**
    * 0 in a launcher, 1 in a joined request, and one more for each joined caller that uses a pool, up to MAX_DEPTH. Each

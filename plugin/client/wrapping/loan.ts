@@ -18,8 +18,9 @@ import type { ManagedTransaction } from '../transactions/transaction.ts'
 import { type Interceptor, type Mode, resultOf, type Send } from './mode.ts'
 
 /**
- * The connections that may be taken back, by the outermost transaction in which they were borrowed. Each set has only
- * those to which such an error would be news, because a timeout can refuse thousands of statements at once.
+ * The connections that may be taken back after an error, by the outermost transaction in which they were borrowed.
+ * There is a set for each kind of error, with only the loans that have not heard of such an error yet. A timeout can
+ * refuse thousands of statements at once, and each refusal would otherwise visit all loans.
  */
 const loans = new WeakMap<ManagedTransaction, Record<'conflict' | 'refusal', Set<Loan>>>()
 const SESSION_LOCK = /\b(pg_(try_)?advisory_lock(_shared)?|get_lock)\s*\(/i

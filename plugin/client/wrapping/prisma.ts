@@ -42,7 +42,10 @@ export class Prisma {
     }
   }
 
-  /** The error for a query that Prisma sends in a transaction without the extension. That may be another's query. */
+  /**
+   * The error for a query that Prisma sends in a transaction without our extension. Prisma batches the queries of
+   * concurrent requests, so such a query may belong to another request's transaction.
+   */
   refusalOf(query: unknown, code: SeataErrorCode): SeataError | undefined {
     if (this.#isExtended.getStore() || !isFromPrisma(query as Query)) return undefined
     const transaction = this.#caller

@@ -3,7 +3,10 @@
 
 export class WaitingLine<Waiter> {
   readonly #waiters = new Set<Waiter>()
-  /** It also finds later arrivals, because it is never asked for more than `#unaskedCount` waiters. */
+  /**
+   * Iterates over the waiters that were not asked yet. The iterator of a set finds later additions too, unless it has
+   * reported its end. This one never does, because it is advanced at most `#unaskedCount` times.
+   */
   #unasked = this.#waiters.values()
   #unaskedCount = 0
 

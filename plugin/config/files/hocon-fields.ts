@@ -102,7 +102,7 @@ class Resolver {
     // As everywhere in our settings, an empty variable counts as not set, unless nothing else can give a value.
     const value = this.#variables(name)
     if (isOptional) return value || undefined
-    // What looks like a substitution may be a part of a password, unless it has the form of a variable.
+    // The error quotes the name only if it has the form of a variable, because any other may be a part of a password.
     const what = isAlone && /^[A-Z][A-Z\d_]*$/.test(name) ? `\${${name}}` : 'a substitution'
     return value ?? fail(`${what} has no value: set the variable, or make it optional, as in \${?NAME}`)
   }

@@ -223,7 +223,10 @@ export class Reading {
   }
 }
 
-/** HOCON takes them as they are, and Spring would replace them. Either could choose a wrong folder or password. */
+/**
+ * Refuses `${NAME}` within quotes. HOCON takes it literally, whereas Spring would replace it. We cannot know which was
+ * meant, and a wrong guess could choose a wrong folder or password.
+ */
 function refuseQuotedPlaceholders(document: readonly Entry[], file: string): void {
   const [key] = flatten(document).find(([, text]) => hasPlaceholder(text)) ?? []
   if (key !== undefined)

@@ -80,8 +80,9 @@ export class SharedLogouts {
   }
 
   /**
-   * Whether `has` can be trusted for a login of this time (Unix ms). A login from before this process may have ended
-   * before it, which only the store knows. Waits only until the store has been read once.
+   * Whether `has` can be trusted for a login that was issued at this time (Unix ms). A login that is older than this
+   * process may have been logged out before the process started, which only the store knows. So for such a login, this
+   * waits until the store has been read once.
    */
   async knowsSince(issued: number): Promise<boolean> {
     if (issued >= this.#startedAt) return true

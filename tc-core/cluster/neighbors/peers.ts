@@ -210,8 +210,8 @@ export class Peer {
   }
 
   /**
-   * The peer is linked, and does not wait for a store to become durable. A short silence changes nothing, or the
-   * begins that have queued up during a pause of either process would be refused.
+   * The peer is linked, and does not wait for a store to become durable. This stays true while the peer is briefly
+   * silent. Otherwise the begins that have queued up during a pause of either process would be refused.
    */
   get hasPassedStart(): boolean {
     return this.introduced && !this.#state.stores?.waits

@@ -1,14 +1,15 @@
-// The rows that a launcher has in one fence. It waits neither for the note of an external success, nor for the commit of
-// a step. So it makes sure of those rows before it commits.
+// The rows that a launcher has in one fence. To save time, an action with external effects returns before the fence has
+// noted its success, and the launcher answers its caller before its steps have committed. So before the launcher
+// commits, it waits for those notes, and checks that the rows of its steps are still there.
 import type { Outcome } from '../../common/errors.ts'
 import type { ManagedTransaction, OpenBranch } from '../../transactions/transaction.ts'
 import type { Fence } from './fence.ts'
 import type { FencedBranch } from './rows.ts'
 
 export class LauncherRows implements OpenBranch {
-  /** The ends of phase one. Without its note, phase two would find no success. */
+  /** Each resolves when the fence has noted the success of a handler. Without that, phase two would find no success. */
   readonly notes: Promise<unknown>[] = []
-  /** Their commit would notice a lost row only after the answer. */
+  /** The steps whose rows are checked. Their own commits would notice a lost row only after the launcher's answer. */
   readonly steps: FencedBranch[] = []
   readonly #fence: Fence
   readonly #transaction: ManagedTransaction
@@ -29,7 +30,10 @@ export class LauncherRows implements OpenBranch {
 
   async abort(): Promise<void> {}
 
-  /** A note may find that a rollback has overtaken its handler. Phase one then repeats that rollback. */
+  /**
+   * After a rollback, waits for the notes. A note may find that the rollback has overtaken its handler, and phase one
+   * then repeats that rollback.
+   */
   async settle(outcome: Outcome): Promise<void> {
     if (outcome === 'rolledBack') await this.#transaction.withinTimeout(Promise.allSettled(this.notes)).catch(() => {})
   }
