@@ -1,12 +1,11 @@
 // The metrics of this process in the format of Prometheus, or on request in that of OpenMetrics, which has exemplars.
-// The Prometheus client formats them, and adds metrics of Node's event loop, memory and garbage collection.
+// The Prometheus client formats them.
 
-import { setImmediate, setTimeout } from 'node:timers/promises'
-import { collectDefaultMetrics, type OpenMetricsContentType, Registry } from '@prometheus-io/client'
-import { MAX_I32 } from '../../tc-core/base/limits.ts'
+import { type OpenMetricsContentType, Registry } from '@prometheus-io/client'
 import { safeLabel } from '../../tc-core/base/one-line.ts'
 import { type Family, gauge, type Labels, type Sample } from '../../tc-core/telemetry/metrics.ts'
 import { VERSION } from '../system/version.ts'
+import { addNodeMetrics } from './node-metrics.ts'
 
 const OPEN_METRICS = 'application/openmetrics-text'
 
@@ -80,20 +79,14 @@ function openMetricOf(metric: Metric): Metric {
  * Returns a function that chooses the format by the header `accept`.
  * @param worker the label of this process among several workers
  */
-export async function registriesOf(families: readonly Family[], worker?: string) {
+export function registriesOf(families: readonly Family[], worker?: string) {
   const registry = new Registry()
   for (const family of [BUILD, ...merged(families)]) registry.registerMetric(metricOf(family) as never)
-  // The client puts the type into the names of its two metrics of utilization, which `promtool check metrics` refuses.
-  // So they are removed, and their timer need not run.
-  collectDefaultMetrics({ register: registry, eventLoopUtilizationTimeout: MAX_I32 })
-  for (const type of ['histogram', 'summary']) registry.removeSingleMetric(`nodejs_eventloop_utilization_${type}`)
+  addNodeMetrics(registry)
   const openMetrics = new Registry<OpenMetricsContentType>()
   openMetrics.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
   for (const metric of registry.getMetricsAsArray())
     openMetrics.registerMetric(openMetricOf(metric as unknown as Metric) as never)
   if (worker) for (const one of [registry, openMetrics]) one.setDefaultLabels({ worker })
-  // Until Node.js has sampled the event loop twice, 10 ms apart, its delay is NaN, and at least 292 years.
-  // On a busy machine, several timers can fire within one turn of the loop.
-  for (const ms of [15, 15, 15]) await setTimeout(ms).then(() => setImmediate())
   return (accept = '') => (accept.includes(OPEN_METRICS) ? openMetrics : registry)
 }

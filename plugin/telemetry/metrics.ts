@@ -30,7 +30,7 @@ export const METRICS_ROUTE = {
 
 export async function metricsRoutes(scope: FastifyInstance, options: MetricsOptions): Promise<void> {
   const { families, otherWorkers, isCommand } = options
-  let loaded: ReturnType<typeof registriesOf> | undefined
+  let loaded: Promise<ReturnType<typeof registriesOf>> | undefined
   const load = () =>
     (loaded ??= import('./metrics-page.ts').then((page) => page.registriesOf(families, otherWorkers?.label)))
   // The library has 90 modules, which an app may never need. A command loads it now, because its first scrape may come

@@ -53,7 +53,7 @@ test("a coordinator counts transactions under Seata's names, and requests, frame
   const appends = sampleOf(samples, 'seata_log_appends_total')!
   t.is(sampleOf(samples, 'seata_log_append_duration_seconds_count', { fragment: '0' }), appends)
   t.true(sampleOf(samples, 'seata_kv_operation_duration_seconds_count', { operation: 'setIfAbsent' })! >= appends)
-  t.truthy(samples.find(({ name }) => name === 'nodejs_eventloop_lag_p99_seconds'))
+  t.truthy(samples.find(({ name }) => name === 'nodejs_heap_size_used_bytes'))
   for (const xid of xids) t.false(text.includes(xid.split(':').at(-1)!), 'an XID is in a label')
   cumulative(t, samples)
 })

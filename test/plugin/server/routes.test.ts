@@ -134,11 +134,6 @@ slowTest('others are told the host of routesAddress, unless they cannot use it',
     t.is(await hostOf({ routesAddress, advertise: 'seata.test:0' }), 'seata.test')
 })
 
-test('the first scrape has the delay of the event loop', async (t) => {
-  const { app } = await start(t, {})
-  t.regex((await app.inject('/metrics')).body, /^nodejs_eventloop_lag_mean_seconds \d/m)
-})
-
 test('a routesAddress that is in use fails the start', async (t) => {
   const routesAddress = await silentServer(t)
   await t.throwsAsync(start(t, { routesAddress }), { code: 'EADDRINUSE' })
