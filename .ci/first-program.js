@@ -1,4 +1,5 @@
-// Follows the README's first transaction with the package file in .release, on any platform, and compares the output.
+// Follows the first transaction of docs/tutorials/install.md with the package file in .release, on any platform, and
+// compares the output.
 import assert from 'node:assert/strict'
 import { execSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
@@ -6,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
-const section = readFileSync('README.md', 'utf8').split('## A first transaction')[1]
+const section = readFileSync('docs/tutorials/install.md', 'utf8').split('## A first transaction')[1]
 const [install, program, output] = Array.from(section.matchAll(/```\w+\n(.*?)\n```/gs), ([, block]) => block)
 const [file] = /fastify-seata-\S+\.tgz/.exec(install)
 const cwd = mkdtempSync(join(tmpdir(), 'seata-first-'))

@@ -41,7 +41,7 @@ jobs:
         env:
           LONG_TESTS: '1'
 
-  # The README's way to the package, and its first program.
+  # The way to the package, and the first program, as docs/tutorials/install.md has them.
   platforms:
     strategy:
       fail-fast: false

@@ -1,4 +1,4 @@
-// Follows README.md and the first tutorials.
+// Follows the first tutorials, and the gateway of docs/concepts/deployments.md.
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -10,13 +10,19 @@ import { NodeProgram } from '../support/processes.ts'
 import { Guide } from './guide.ts'
 import { blocksOf, commandsOf, ROOT } from './markdown.ts'
 
-test('the program of the README prints a commit, a rollback and the address of its console', async (t) => {
+test('the first program prints a commit, a rollback and the address of its console', async (t) => {
+  const page = 'docs/tutorials/install.md'
   const folder = temporaryDirectory(t)
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-  writeFileSync(join(folder, 'app.mjs'), blocksOf('README.md', 'js')[0]!)
+  writeFileSync(join(folder, 'app.mjs'), blocksOf(page, 'js')[0]!)
   const program = new NodeProgram(t, ['--import', join(ROOT, 'examples/from-source.ts'), 'app.mjs'], {}, folder)
   const [output, url] = await program.line(/^.*console: (\S+)\n/s)
-  t.is(output, blocksOf('README.md', 'text')[0]!.replace(/:\d+/, `:${new URL(url!).port}`))
+  t.is(
+    output,
+    blocksOf(page, 'text')
+      .at(-1)!
+      .replace(/:\d+/, `:${new URL(url!).port}`)
+  )
   t.regex(await (await fetch(url!)).text(), /<!doctype html>/i)
   const traces = await fetch(new URL('/api/v1/traces', url))
   t.like(await traces.json(), { total: { count: 2 }, causes: { items: [{ subject: 'CARD_EXPIRED' }] } })
@@ -56,8 +62,6 @@ const linesOf = (text: string) =>
     .split(/\s*\n\s*/)
     .sort()
 
-const commandWith = (word: string) => commandsOf('README.md').find((command) => command.includes(word))!
-
 test('the example of a first route prints what its page shows', async (t) => {
   const [shown] = blocksOf('examples/first-route/README.md', 'text')
   const guide = new Guide(t, { 'node examples': 'node --import ./examples/from-source.ts examples' })
@@ -65,10 +69,10 @@ test('the example of a first route prints what its page shows', async (t) => {
 })
 
 // Our coordinator speaks the protocol of a Java server. test/java has the gateway in front of real ones.
-test('the gateway of the README passes a transaction on', async (t) => {
+test('a gateway in front of Java servers passes a transaction on', async (t) => {
   const { port } = await startApp(t)
   const guide = new Guide(t, { '10.0.0.5:8091,10.0.0.6:8091': `127.0.0.1:${port}` })
-  await guide.run(commandWith('fastify-seata gateway'))
+  await guide.run(commandsOf('docs/concepts/deployments.md').find((line) => line.includes('--upstream'))!)
   const [gateway] = guide.servers
   await eventually(async () => (await fetch(`http://127.0.0.1:${gateway!.httpPort}/health`)).ok)
   const client = await connect(t, gateway!)

@@ -49,7 +49,7 @@ test('the index lists every page, and every picture is used', (t) => {
 test('a newcomer finds each main topic by its name, within two clicks', (t) => {
   const topics: [words: RegExp, heading: string][] = [
     [/first rollback in Java/, 'docs/tutorials/java.md#a-first-transaction'],
-    [/migrate from db/, 'docs/guides/java/migration.md#from-any-mode-without-downtime'],
+    [/Migrate from db/, 'docs/guides/java/migration.md#from-any-mode-without-downtime'],
     [/backup/, 'docs/guides/operate/backup.md#back-up'],
     [/stuck transaction/, 'docs/guides/operate/on-call.md#a-stuck-transaction'],
     [/TLS/, 'docs/guides/operate/security.md#tls'],

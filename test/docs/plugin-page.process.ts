@@ -46,8 +46,6 @@ async function run(t: ExecutionContext, code: string) {
 
 test('a coordinator', (t) => run(t, coordinator!))
 
-test('the proxy of the README', (t) => run(t, blocksOf('README.md', 'js')[1]!))
-
 test('a gateway for our nodes', async (t) => {
   const app = createApp('silent', { write: () => {} })
   t.teardown(() => app.close())

@@ -6,7 +6,8 @@ const FIRST_MINUTE = 'test/docs/first-minute.process.ts'
 
 /** The tests that read each page. A translation has the same code as its original. */
 export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
-  'README.md': [FIRST_MINUTE, 'test/docs/plugin-page.process.ts', 'test/ui/demo.ui.ts'],
+  'README.md': ['test/docs/gateway.kv.ts', 'test/ui/demo.ui.ts'],
+  'docs/concepts/deployments.md': [FIRST_MINUTE, 'test/kv/peers.kv.ts'],
   'docs/guides/operate/access.md': [GUIDES],
   'docs/guides/operate/backup.md': [WITH_STORES, 'test/kv/database-copy.kv.ts'],
   'docs/guides/operate/hot-rows.md': ['test/docs/hot-rows.kv.ts'],
@@ -39,6 +40,7 @@ export const TESTS_OF: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/node/plugin.md': ['test/docs/plugin-page.process.ts'],
   'docs/guides/operate/production.md': [WITH_STORES],
   'docs/tutorials/gateway.md': ['test/docs/gateway.kv.ts'],
+  'docs/tutorials/install.md': [FIRST_MINUTE, '.ci/first-program.js'],
   'docs/tutorials/java.md': [FIRST_MINUTE],
   'docs/guides/java/registries.md': [WITH_STORES],
   'docs/guides/java/connect.md': ['test/java/sql-parser.java.ts'],
@@ -63,7 +65,6 @@ export const ELSEWHERE: readonly (readonly [start: RegExp, test: string])[] = [
   [/^node examples\/automation\//, 'test/kv/automation-example.kv.ts'],
   [/^node examples\/shop\//, 'test/java/shop.java.ts'],
   [/^node transfers.ts/, 'test/traces/jaeger.traces.ts'],
-  [/^fastify-seata start --kv mysql:\S+ --host 0.0.0.0$/, 'test/kv/peers.kv.ts'],
   [/^helm (install|upgrade)/, 'test/deploy/api-server.kv.ts'],
   // The settings of Seata's clients, which get them as properties there.
   [/^seata:$/, 'test/interop/java-client.ts'],

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { BranchType, GlobalStatus } from '../../tc-core/wire/messages/codes.ts'
-import { commandsOf } from '../docs/markdown.ts'
+import { read } from '../docs/markdown.ts'
 import { Cluster } from '../e2e/cluster.ts'
 import { conclude } from '../e2e/judged.ts'
 import { Peers } from '../e2e/peers.ts'
@@ -219,7 +219,7 @@ longTest('a backup of running peers is restored in another kind of database', as
 
 test.serial('the command of the manual, given twice, serves the same transactions', async (t) => {
   const peers = new Peers(t, (await database(t, 'MariaDB')).url)
-  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/m.exec(commandsOf('README.md').join('\n'))!
+  const [, rest] = /^fastify-seata start --kv mysql:\S+ (.*)/m.exec(read('docs/concepts/deployments.md'))!
   const { isHeldAt } = await holdRow(t, await peers.start(...rest!.split(' ')))
   await isHeldAt(await peers.start(...rest!.split(' ')))
   await peers.settled()

@@ -1,4 +1,4 @@
-// The README's example in the usual development loops.
+// The example of docs/guides/node/plugin.md in the usual development loops.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { longTest } from '../support/long-test.ts'
 import { connect } from '../support/processes.ts'
 import { ROOT, run } from './project.ts'
 
-const REGISTER = /await app.register\(seata.*/.exec(read('README.md'))![0].replace(/[78]091/g, '0')
+const REGISTER = /await app.register\(seata.*/.exec(read('docs/guides/node/plugin.md'))![0].replace(/[78]091/g, '0')
 const IGNORE_STORE = /--ignore-watch=[\w-]+/.exec(read('docs/guides/node/plugin.md'))![0]
 
 const pluginOf = (edition: string) => `import seata from '${join(ROOT, 'plugin/index.ts')}'

@@ -1,4 +1,4 @@
-// A support engineer knows only the number of an order. SCREENSHOTS=1 also takes the picture of the README.
+// A support engineer knows only the number of an order. SCREENSHOTS=1 also takes the picture of the manual.
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
 import Fastify from 'fastify'

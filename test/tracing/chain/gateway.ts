@@ -1,4 +1,4 @@
-// The program of a gateway in front of the chain. With `plain`, it is the README's, which has no client.
+// The program of a gateway in front of the chain. With `plain`, it is like the README's, which has no client.
 import proxy from '@fastify/http-proxy'
 import replyFrom from '@fastify/reply-from'
 import Fastify from 'fastify'
