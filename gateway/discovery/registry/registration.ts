@@ -1,7 +1,7 @@
 // Keeps the gateway registered in one registry, whatever happens to the registry. It logs changes, not attempts.
 
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { backoff, pause } from '../../../tc-core/base/timing.ts'
 import { untraced } from '../../../tc-core/base/untraced.ts'
 import { KINDS } from './kinds.ts'
@@ -34,6 +34,7 @@ export class Registration {
   readonly #url: RegistryUrl
   readonly #logger: Logger
   readonly #load: () => Promise<OpenRegistry>
+  readonly #clock: Clock
   #registry: Registry | null = null
   #registered = false
   #trouble: string | null = null
@@ -42,9 +43,15 @@ export class Registration {
   readonly #stopping = new AbortController()
   #running: Promise<void> = Promise.resolve()
 
-  constructor(url: RegistryUrl, logger: Logger, load: () => Promise<OpenRegistry> = KINDS[url.kind]!.load) {
+  constructor(
+    url: RegistryUrl,
+    logger: Logger,
+    load: () => Promise<OpenRegistry> = KINDS[url.kind]!.load,
+    clock: Clock = systemRuntime
+  ) {
     this.#url = url
     this.#load = load
+    this.#clock = clock
     this.#logger = logger
   }
 
@@ -69,7 +76,7 @@ export class Registration {
         this.#failed(error as Error, failures++)
       }
       const ms = backoff(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS) || this.#registry!.period
-      await pause(systemRuntime, ms, signal)
+      await pause(this.#clock, ms, signal)
     }
   }
 

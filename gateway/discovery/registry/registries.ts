@@ -4,7 +4,7 @@
 import { isIP } from 'node:net'
 import { type Address, LOOPBACK_HOST, parseAddress } from '../../../tc-core/base/address.ts'
 import type { Logger } from '../../../tc-core/base/logger.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { type Clock, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { withDeadline } from '../../../tc-core/base/timing.ts'
 import { Registration, type RegistrationHealth } from './registration.ts'
 import { resolved } from './resolve.ts'
@@ -17,6 +17,7 @@ export class Registries {
   readonly #create: () => Registration[]
   #registrations: readonly Registration[]
   readonly #logger: Logger
+  readonly #clock: Clock
   /** By host name: the IP address that is registered in its place. */
   readonly #addresses = new Map<string, string>()
   #isAnnounced = false
@@ -25,10 +26,11 @@ export class Registries {
   #removal: Promise<void> | null = null
 
   /** @param urls valid URLs; repeated ones count once */
-  constructor(urls: readonly string[], logger: Logger) {
+  constructor(urls: readonly string[], logger: Logger, clock: Clock = systemRuntime) {
     this.#logger = logger
+    this.#clock = clock
     const registries = new Map(urls.flatMap(parseRegistryUrl).map((url) => [url.shown, url]))
-    this.#create = () => [...registries.values()].map((url) => new Registration(url, logger))
+    this.#create = () => [...registries.values()].map((url) => new Registration(url, logger, undefined, clock))
     this.#registrations = this.#create()
   }
 
@@ -75,7 +77,7 @@ export class Registries {
   async withdraw(): Promise<void> {
     this.#hasWithdrawn = true
     this.pause()
-    if (this.#removal) await withDeadline(systemRuntime, WITHDRAW_MS, this.#removal)
+    if (this.#removal) await withDeadline(this.#clock, WITHDRAW_MS, this.#removal)
   }
 
   async #remove(): Promise<void> {

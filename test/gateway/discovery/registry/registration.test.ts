@@ -6,10 +6,10 @@ import { Registration } from '../../../../gateway/discovery/registry/registratio
 import { Registries } from '../../../../gateway/discovery/registry/registries.ts'
 import type { Registry } from '../../../../gateway/discovery/registry/registry.ts'
 import { parseRegistryUrl } from '../../../../gateway/discovery/registry/url.ts'
+import { TestClock } from '../../../support/clock.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { eventually, turns } from '../../../support/eventually.ts'
 import { recordingLog } from '../../../support/log.ts'
-import { stopwatch } from '../../../support/measuring.ts'
 import { ENTRY, HttpRegistry } from './http-registry.ts'
 
 /** A registry in memory. `trouble` is the error with which it answers. */
@@ -31,21 +31,22 @@ function start(t: TestContext, trouble: string | null = null) {
   }
   const logger = recordingLog()
   const url = parseRegistryUrl('nacos://u:s%40cret@h')[0]!
-  const registration = new Registration(url, logger, async () => () => registry)
+  const clock = new TestClock()
+  const registration = new Registration(url, logger, async () => () => registry, clock)
   t.teardown(() => registration.stop())
   registration.start(ENTRY)
-  return { state, registration, lines: logger.lines }
+  return { state, registration, clock, lines: logger.lines }
 }
 
 test('renews the entry until it stops, and then removes it', async (t) => {
-  const { state, registration, lines } = start(t)
-  await eventually(() => state.kept > 3)
+  const { state, registration, clock, lines } = start(t)
+  await clock.until(() => state.kept > 3)
   t.deepEqual(registration.health, { registry: 'nacos://h:8848', registered: true, trouble: null })
   await registration.stop()
   const { kept } = state
   t.is(state.removed, 1)
   t.false(registration.health.registered)
-  await turns()
+  await clock.advance(60_000)
   t.is(state.kept, kept, 'no further renewal')
   t.deepEqual(
     lines.map(({ text }) => text),
@@ -54,11 +55,11 @@ test('renews the entry until it stops, and then removes it', async (t) => {
 })
 
 test('a failure is logged once, without the password, and so is the recovery', async (t) => {
-  const { state, registration, lines } = start(t, 'no user u with s@cret or s%40cret')
-  await eventually(() => state.kept === 3)
+  const { state, registration, clock, lines } = start(t, 'no user u with s@cret or s%40cret')
+  await clock.until(() => state.kept === 3)
   t.like(registration.health, { registered: false, trouble: 'no user u with … or …' })
   state.trouble = null
-  await eventually(() => registration.health.registered)
+  await clock.until(() => registration.health.registered)
   t.is(registration.health.trouble, null)
   t.deepEqual(
     lines.map(({ level }) => level),
@@ -68,26 +69,28 @@ test('a failure is logged once, without the password, and so is the recovery', a
 })
 
 test('one lost renewal is no failure, several are', async (t) => {
-  const { state, registration, lines } = start(t)
-  await eventually(() => registration.health.registered)
+  const { state, registration, clock, lines } = start(t)
+  await clock.until(() => registration.health.registered)
   state.trouble = 'busy'
   const { kept } = state
-  await eventually(() => state.kept === kept + 1)
+  await clock.until(() => state.kept === kept + 1)
   t.true(registration.health.registered)
-  await eventually(() => !registration.health.registered)
+  await clock.until(() => !registration.health.registered)
   t.is(lines.length, 2)
 })
 
-const registries = (port: number) => new Registries([`nacos://127.0.0.1:${port}`], recordingLog())
+const registries = (port: number, clock?: TestClock) =>
+  new Registries([`nacos://127.0.0.1:${port}`], recordingLog(), clock)
 
 test('a registry that does not answer delays a stop by at most two seconds', async (t) => {
   const silent = await HttpRegistry.start(t, () => new Promise(() => {}))
-  const all = registries(silent.port)
+  const clock = new TestClock()
+  const all = registries(silent.port, clock)
   all.announce('10.0.0.21:8091', '10.0.0.21:7091')
   await eventually(() => silent.requests.length === 1)
-  const within = stopwatch(t)
-  await t.notThrowsAsync(all.withdraw())
-  within(2_500)
+  const start = clock.steady()
+  await t.notThrowsAsync(clock.run(all.withdraw()))
+  t.is(clock.steady() - start, 2_000)
 })
 
 test('a gateway that stops before it is ready does not register', async (t) => {
