@@ -8,7 +8,7 @@ import { systemRuntime } from '../../../tc-core/base/runtime.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
-import { keepRequestTimeouts } from '../../support/request-timeouts.ts'
+import { replaceRequestClock } from '../../support/request-timeouts.ts'
 import { alertOf, Receiver } from './receiver.ts'
 
 function webhook(t: TestContext, url: string, secret = '') {
@@ -111,12 +111,14 @@ test('a receiver that refuses one alert gets the others', async (t) => {
   t.pass()
 })
 
-test('a receiver that does not answer is given up after 5 s, and closing does not wait for it', async (t) => {
-  keepRequestTimeouts(t)
+test.serial('a receiver that does not answer is given up after 5 s, and closing does not wait for it', async (t) => {
+  const clock = replaceRequestClock(t)
   const receiver = await Receiver.start(t)
   receiver.status = 0
   const { hook, logger } = webhook(t, receiver.url)
   hook.send(alertOf({ problem: 'a' }))
+  await eventually(() => receiver.received.length === 1, 'the request')
+  clock.pass(5_000)
   await eventually(() => logger.lines.length === 1, 'the log line')
   t.is(logger.lines[0]!.fields!.reason, 'no answer within 5000 ms')
   hook.close()

@@ -11,6 +11,7 @@ import { startApp } from '../../support/app.ts'
 import { runCommand } from '../../support/command.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { ServerProcess } from '../../support/processes.ts'
+import { replaceRequestClock } from '../../support/request-timeouts.ts'
 import { slowTest } from '../../support/slow-test.ts'
 
 const OTHER_ID = '0123-4567-89ab-cdef'
@@ -40,10 +41,10 @@ for (const words of [
   'node --kv redis://:hidden@127.0.0.1:1 --stores postgres://127.0.0.1:1/seata?password=hidden',
   'gateway --upstream java:db://u:hidden@java:8091 --registry nacos://u:hidden@n:8848'
 ])
-  test(`${words.split(' ')[0]} shows no secret`, async (t) => {
-    const text = await check(
-      `${words} --cluster-key ${'hidden'.repeat(6)} --alert-url https://chat/hidden --alert-secret hidden`
-    )
+  test.serial(`${words.split(' ')[0]} shows no secret`, async (t) => {
+    const secrets = `--cluster-key ${'hidden'.repeat(6)} --alert-url https://chat/hidden --alert-secret hidden`
+    // The check asks a store that refuses it again and again, until its time is over.
+    const text = await replaceRequestClock(t).run(check(`${words} ${secrets}`))
     t.regex(text, /^clusterKey +… +\(--cluster-key\)$/m)
     t.notRegex(text, /hidden/)
   })

@@ -8,7 +8,8 @@ import { openEtcd } from '../../../../gateway/discovery/registry/etcd.ts'
 import { openNacos } from '../../../../gateway/discovery/registry/nacos.ts'
 import type { OpenRegistry } from '../../../../gateway/discovery/registry/registry.ts'
 import type { TestContext } from '../../../support/context.ts'
-import { keepRequestTimeouts } from '../../../support/request-timeouts.ts'
+import { turns } from '../../../support/eventually.ts'
+import { replaceRequestClock } from '../../../support/request-timeouts.ts'
 import { open } from './http-registry.ts'
 
 const kindOf = (load: OpenRegistry) => load.name.slice('open'.length).toLowerCase()
@@ -38,9 +39,10 @@ test('limit: the size of an answer', async (t) => {
   t.true(sent < 50_000_000, `${sent} bytes were read`)
 })
 
-test('limit: the time for an answer, to its last byte', async (t) => {
-  keepRequestTimeouts(t)
-  const port = await serve(t, (_, response) => void response.write('{'))
+test.serial('limit: the time for an answer, to its last byte', async (t) => {
+  const clock = replaceRequestClock(t)
+  // The time is over only when the client has read the beginning of the answer.
+  const port = await serve(t, (_, response) => void response.write('{', () => turns().then(() => clock.pass(2_000))))
   await t.throwsAsync(() => open(`nacos://127.0.0.1:${port}`, openNacos).keep(), {
     message: /no answer within 2000 ms$/
   })

@@ -9,6 +9,7 @@ import { nodeProxy } from '../../../../plugin/admin/cluster/node-proxy.ts'
 import type { TestContext } from '../../../support/context.ts'
 import { addFeature } from '../../../support/feature.ts'
 import { stopwatch } from '../../../support/measuring.ts'
+import { passProxyTime } from '../../../support/request-timeouts.ts'
 
 /** How long people would wait for a node that does not answer (ms). */
 const QUICK_MS = 8_000
@@ -116,11 +117,12 @@ test('a node that breaks off gets 502', async (t) => {
   t.deepEqual(JSON.parse(text), { error: 'node n1 does not answer' })
 })
 
-test('a node that accepts the connection and does not answer gets 504 after a few seconds', async (t) => {
-  const node = await listen(t, () => {})
+test.serial('a node that accepts the connection and does not answer gets 504 after a few seconds', async (t) => {
+  const skipped = QUICK_MS / 2
+  const node = await listen(t, () => passProxyTime(skipped))
   const within = stopwatch(t)
   const { status, text } = await (await start(t, { n1: node.address }))('/nodes/n1/health/detail')
   t.is(status, 504)
   t.deepEqual(JSON.parse(text), { error: 'node n1 does not answer' })
-  within(QUICK_MS)
+  within(QUICK_MS - skipped)
 })
