@@ -22,6 +22,8 @@ export class TestClock implements Runtime {
   /** How many times faster than real time the clock may run by itself; 0 if the test moves it. */
   #speed = 0
   #isRunning = false
+  /** How many calls of `hurry` have not ended. */
+  #hurrying = 0
 
   /**
    * A clock that moves on to its next timer by itself whenever nothing else happens. It stands still while code runs and while the process waits for a
@@ -80,6 +82,12 @@ export class TestClock implements Runtime {
     await this.run(this.sleep(ms))
   }
 
+  /** Lifts the limit on the speed of an automatic clock until `work` has ended. It must wait only for this clock. */
+  hurry<T>(work: Promise<T>): Promise<T> {
+    this.#hurrying++
+    return work.finally(() => this.#hurrying--)
+  }
+
   /** Lets time pass until the condition holds. Resolves with how much has passed (ms). */
   async until(condition: () => boolean, what = 'it'): Promise<number> {
     const [start, realStart] = [this.#steady, realNow()]
@@ -109,7 +117,7 @@ export class TestClock implements Runtime {
     for (await this.#rest(); this.#timers.size > 0; await this.#rest()) {
       // Real time passes in short steps, because a socket may bring work and earlier timers meanwhile.
       const step = Math.min(this.#next()!.at - this.#steady, REAL_STEP_MS * this.#speed)
-      if (step >= this.#speed) await this.#wait(step)
+      if (step >= this.#speed && this.#hurrying === 0) await this.#wait(step)
       else this.#runNext()
       while (this.#runNext(this.#steady)) await turns(1)
     }

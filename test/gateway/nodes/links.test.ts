@@ -177,6 +177,7 @@ test('a request that is sent again says how much of its time at a leader is used
   const arrived = steady()
   n1.refuse(n1.requests[0]!, 1)
   n1.lead({})
+  await n1.clock.hurry(n1.clock.sleep(OUTAGE_WAIT_MS - PARK_MS))
   await eventually(() => leaderOf(links, 0) === null && steady() - arrived > OUTAGE_WAIT_MS - PARK_MS + 200)
   n2.on = n2.confirm
   n2.lead({ 0: 9, 1: 1 })

@@ -100,14 +100,14 @@ export class TestCluster {
   /** Resolves when every fragment has one leader. */
   async led(): Promise<void> {
     const one = () => this.leaders.every((_, fragment) => this.leadersOf(fragment).length === 1)
-    await this.clock.until(one, 'every fragment having one leader')
+    await this.clock.hurry(this.clock.until(one, 'every fragment having one leader'))
   }
 
   /** Resolves when every fragment has one leader, and the counts of two nodes differ by at most one. */
   async settled(): Promise<void> {
     const even = () => Math.max(...this.shares) - Math.min(...this.shares) <= 1
     const one = () => this.leaders.every((_, fragment) => this.leadersOf(fragment).length === 1)
-    await this.clock.until(() => one() && even(), 'every node leading its share')
+    await this.clock.hurry(this.clock.until(() => one() && even(), 'every node leading its share'))
   }
 
   /** Resolves when every node has sampled the load so many times more. */

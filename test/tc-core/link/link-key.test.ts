@@ -2,12 +2,13 @@
 
 import test from 'ava'
 import type { AuditRecord } from '../../../tc-core/base/audit.ts'
-import { systemRuntime } from '../../../tc-core/base/runtime.ts'
+import { type Runtime, systemRuntime } from '../../../tc-core/base/runtime.ts'
 import { DialledLink } from '../../../tc-core/link/link-dial.ts'
 import { LinkRole } from '../../../tc-core/link/link-frames.ts'
 import { LinkKey } from '../../../tc-core/link/link-key.ts'
 import { type LinkEnd, LinkServer } from '../../../tc-core/link/link-server.ts'
 import { Protocol } from '../../../tc-core/link/protocol.ts'
+import { TestClock } from '../../support/clock.ts'
 import type { TestContext } from '../../support/context.ts'
 import { eventually } from '../../support/eventually.ts'
 
@@ -16,7 +17,8 @@ async function pair(
   t: TestContext,
   listens: string,
   dials: string,
-  accepts: { listener?: string; dialler?: string } = {}
+  accepts: { listener?: string; dialler?: string } = {},
+  runtime: Runtime = systemRuntime
 ) {
   const warned: string[] = []
   const refused: AuditRecord[] = []
@@ -31,7 +33,7 @@ async function pair(
   }
   const server = new LinkServer({
     ...{ cluster: 'test', name: 'n1', writer: 1n, key: listens, protocol: new Protocol(), logger },
-    ...{ runtime: systemRuntime, gateway: end, node: end, isMember: () => false },
+    ...{ runtime, gateway: end, node: end, isMember: () => false },
     ...{ acceptedKey: accepts.listener ?? '', audit: { record: (what) => void refused.push(what) } }
   })
   const { port } = await server.listen('127.0.0.1', 0)
@@ -46,7 +48,7 @@ async function pair(
     protocol: new Protocol()
   }
   const identity = { role: LinkRole.Gateway, ...own }
-  const link = new DialledLink(`127.0.0.1:${port}`, identity, systemRuntime, {
+  const link = new DialledLink(`127.0.0.1:${port}`, identity, runtime, {
     up: () => void ups++,
     frame: () => {},
     down: () => {},
@@ -75,8 +77,10 @@ for (const [listens, dials, reason] of [
   ['', 'a secret', /it has no cluster key|it asks for a cluster key, and there is none here/]
 ] as const) {
   test(`a link between "${listens}" and "${dials}" is closed, and both sides say why`, async (t) => {
-    const { link, warned, refused, foreign, ups, taken } = await pair(t, listens, dials)
-    await eventually(() => foreign.length > 0 && warned.length > 2)
+    const clock = new TestClock()
+    const { link, warned, refused, foreign, ups, taken } = await pair(t, listens, dials, {}, clock)
+    await eventually(() => foreign.length > 0 && warned.length > 0)
+    await clock.until(() => warned.length > 2, 'further attempts')
     t.regex(foreign[0]!, reason)
     t.true(
       warned.some((line) => reason.test(line)),

@@ -123,7 +123,7 @@ test('a node does not join a member without the base protocol, and raises the st
   const old = await cluster.node('n1', { newestProtocol: BASE_PROTOCOL - 1 })
   const message =
     /while node n1 runs, because it supports only protocol 5, .*: stop all .* first, or upgrade to each major version in turn/
-  await t.throwsAsync(cluster.node('n2'), { message })
+  await t.throwsAsync(cluster.clock.hurry(cluster.node('n2')), { message })
   cluster.kill('n2')
   t.like(old.health, { protocol: { inUse: BASE_PROTOCOL - 1 }, members: { length: 1 } })
   await cluster.stop('n1')
@@ -158,7 +158,7 @@ test('an upgrade is not confirmed after the command has given up on a store that
   }
   const node = await cluster.node('n1', { newestProtocol: NEXT, storage: controlled(cluster.data, { before }) })
   fails = true
-  const answer = await node.confirmUpgrade()
+  const answer = await cluster.clock.hurry(node.confirmUpgrade())
   t.regex('refused' in answer ? answer.reason : '', /the store does not answer, .*: repeat the command/)
   fails = false
   await cluster.clock.sleep(300)
