@@ -1,6 +1,4 @@
 // The order of a start: first the ports, then the store.
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
 import Fastify from 'fastify'
 import { configure } from '../../../plugin/config/config.ts'
@@ -24,26 +22,6 @@ test('a request that arrives before the store is open is answered when it is', a
   await coordinator.start()
   t.is((await client.commit((await begun).xid)).globalStatus, GlobalStatus.Committed)
   t.is((await app.inject('/health')).body, '"ok"')
-})
-
-test('the health of a coordinator that waits for its store says why, but names the store only in its details', async (t) => {
-  const down = createServer((socket) => void socket.destroy()).listen(0, '127.0.0.1')
-  await once(down, 'listening')
-  t.teardown(() => down.close())
-  const { port } = down.address() as AddressInfo
-  const app = Fastify()
-  t.teardown(() => app.close())
-  const coordinator = await mount(
-    app,
-    configure({ port: 0, routes: 'health', open: 'api', kv: `etcd://me:secret@127.0.0.1:${port}` }, 'plugin')
-  )
-  void coordinator.open()
-  const health = async () => (await app.inject('/health')).body
-  await eventually(async () => !(await health()).includes('being opened'), 'the reason')
-  t.deepEqual(JSON.parse(await health()).reasons, ['the store does not answer'])
-  const { body } = await app.inject('/health/detail')
-  t.regex(body, new RegExp(`cannot open the store etcd://127.0.0.1:${port}: `))
-  t.notRegex(body, /secret/)
 })
 
 test.serial('an app that is closed while it starts does not start the coordinator afterwards', async (t) => {
