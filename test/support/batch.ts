@@ -3,12 +3,11 @@ import { globSync } from 'node:fs'
 import { flushCompileCache, registerHooks } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { setFlagsFromString } from 'node:v8'
 import { crc32 } from 'node:zlib'
 import test, { registerCompletionHandler } from 'ava'
-import { collectRarely } from './rare-collections.ts'
 import { declarations } from './recorded-ava.ts'
 import { extendRequestTimeouts } from './request-timeouts.ts'
+import { setV8Flags } from './v8-flags.ts'
 
 const TESTS = join(import.meta.dirname, '..')
 /**
@@ -32,10 +31,7 @@ export function filesOf(batch: number): string[] {
 export async function declareBatch(batch: number): Promise<void> {
   if (globSync('batches/*.batch.ts', { cwd: TESTS }).length !== BATCHES)
     throw new Error(`test/batches needs ${BATCHES} files, or some tests would never run`)
-  collectRarely()
-  // Most code is used by a few tests only, so optimizing it takes longer than it saves.
-  setFlagsFromString('--invocation-count-for-maglev=4000')
-  setFlagsFromString('--invocation-count-for-turbofan=60000')
+  setV8Flags()
   extendRequestTimeouts()
   // The apps share this worker with their clients and other tests, whose work they would report as their own overload.
   performance.eventLoopUtilization = () => ({ idle: 1, active: 0, utilization: 0 })
