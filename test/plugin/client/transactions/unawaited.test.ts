@@ -7,7 +7,9 @@ import { eventually, turns } from '../../../support/eventually.ts'
 import { startClient } from '../../../support/node-client.ts'
 
 async function start(t: ExecutionContext, options: Partial<ClientOptions> = {}) {
-  const client = await startClient(t, (await startApp(t, { routes: 'none', retryPeriod: 10 })).port, options)
+  // Some tests end before their phase two. With much quicker retries, the log of the coordinator would never come to
+  // rest, and its stop would wait five seconds for that.
+  const client = await startClient(t, (await startApp(t, { routes: 'none', retryPeriod: 100 })).port, options)
   const ends: string[] = []
   const act = client.api.tcc('act', {
     fence: false,
