@@ -1,6 +1,8 @@
 // A start waits for a store that does not answer until it is given up. Other errors end it at once.
+// Two tests move `performance.now`, which the whole worker reads.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import test from 'ava'
 import { SeataError } from '../../../tc-core/base/errors.ts'
 import { DeferredStorage } from '../../../tc-core/node/deferred-storage.ts'
@@ -9,6 +11,8 @@ import { SingleNode } from '../../../tc-core/node/single-node.ts'
 import { Abandoned } from '../../../tc-core/replication/slot.ts'
 import { openStorage } from '../../../tc-core/storage/open.ts'
 import { TestClock } from '../../support/clock.ts'
+import type { TestContext } from '../../support/context.ts'
+import { realNow } from '../../support/eventually.ts'
 import { recordingLog } from '../../support/log.ts'
 
 const away = () => new SeataError('SEATA_STORE_OPEN_FAILED', ['etcd:', 'nobody answers'], new Abandoned())
@@ -49,8 +53,20 @@ test('a start that is given up reports why the store was not opened', async (t) 
   t.is(clock.timers, 0)
 })
 
+/** An engine tries to connect for five seconds. This lets them pass as soon as a connection has failed. */
+function skipFurtherAttempts(t: TestContext): void {
+  const onSocket = (message: unknown) =>
+    (message as { socket: Socket }).socket.once('error', () => (performance.now = () => realNow() + 5_000))
+  subscribe('net.client.socket', onSocket)
+  t.teardown(() => {
+    unsubscribe('net.client.socket', onSocket)
+    Reflect.deleteProperty(performance, 'now')
+  })
+}
+
 for (const engine of ['etcd', 'redis']) {
-  test(`${engine} that is not there yet is waited for, until the start is given up`, async (t) => {
+  test.serial(`${engine} that is not there yet is waited for, until the start is given up`, async (t) => {
+    skipFurtherAttempts(t)
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
