@@ -8,7 +8,7 @@ type Work = () => Promise<unknown>
 
 /** Two services with the same actions. The input of each names a piece of `nested` work for its phase one. */
 async function start(t: ExecutionContext) {
-  const { port } = await startApp(t, { routes: 'none', retryPeriod: 10 })
+  const { app, port } = await startApp(t, { routes: 'none', retryPeriod: 10 })
   const state = { undone: [] as string[], refunds: 0, isDown: true, nested: {} as Record<string, Work> }
   async function service(applicationId: string) {
     const seata = (await startClient(t, port, { applicationId })).api
@@ -31,7 +31,8 @@ async function start(t: ExecutionContext) {
   }
   const [shop, bank] = [await service('shop'), await service('bank')]
   const chargeAtBank = () => bank.seata.join(shop.seata.current()!.xid, () => bank.charge('card'))
-  return { state, shop, bank, chargeAtBank }
+  const isOver = () => app.seata.health().fragments.every((one) => 'transactions' in one && one.transactions === 0)
+  return { state, shop, bank, chargeAtBank, isOver }
 }
 
 type Site = Awaited<ReturnType<typeof start>>
@@ -92,5 +93,7 @@ for (const [title, [order, during, after]] of Object.entries(CASES)) {
     state.isDown = false
     await eventually(() => state.undone.length === during.length + after.length)
     t.deepEqual(state.undone, [...during, ...after])
+    // If the services left before their last answer, the coordinator would retry, and that would delay its stop.
+    await eventually(site.isOver, 'the end of the transaction')
   })
 }
