@@ -1,15 +1,18 @@
 // The explicit local transactions that are open on wrapped pools. A message that is added during one of them may
 // announce its work. So if that work is rolled back, the global transaction must not commit. Dropping the message
 // instead could lose one that concurrent code has added.
+
 import { SeataError } from '../common/errors.ts'
+import { Running } from '../common/running.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import type { Sql } from './sql/sql.ts'
 
 export class LocalTransactions {
-  readonly #byXid = new Map<string, Set<LocalTransaction>>()
+  readonly #byXid = new Running<string, Set<LocalTransaction>>()
 
   begin(owner: ManagedTransaction): LocalTransaction {
-    const open = this.#byXid.getOrInsert(owner.xid, new Set())
+    const open = this.#byXid.get(owner.xid) ?? new Set()
+    this.#byXid.set(owner.xid, open)
     const local: LocalTransaction = new LocalTransaction(owner, () => {
       if (open.delete(local) && open.size === 0) this.#byXid.delete(owner.xid)
     })

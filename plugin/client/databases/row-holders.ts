@@ -1,7 +1,8 @@
 // The global transactions for which this process has locked rows in XA branches.
+import { Running } from '../common/running.ts'
 
 export class RowHolders {
-  readonly #byXid = new Map<string, { branches: number; readonly lockTimeout: number }>()
+  readonly #byXid = new Running<string, { branches: number; readonly lockTimeout: number }>()
 
   /** Notes a branch of this transaction. Returns a function that removes it, and must be called only once. */
   add(xid: string, lockTimeout: number): () => void {

@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ClientHttp2Stream } from 'node:http2'
 import { CREATE, headersOf, setHeaders, type UndiciRequest } from '../../../tc-core/base/undici-request.ts'
+import { attachment } from '../common/attachment.ts'
 import { Running } from '../common/running.ts'
 import type { Finding } from '../transactions/foreign-branches.ts'
 import { type Call, leavesNothing } from './call.ts'
@@ -30,7 +31,7 @@ interface Message {
 }
 
 const running = new Running<unknown, Attempts>()
-const byRequest = new WeakMap<UndiciRequest, Attempts>()
+const byRequest = attachment<UndiciRequest, Attempts>()
 const watchers = new Set<(request: UndiciRequest) => void>()
 /** The call whose request undici is sending over HTTP/2. Node.js announces the stream of that request next. */
 let opening: Attempts | undefined

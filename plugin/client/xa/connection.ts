@@ -323,7 +323,11 @@ function locksSession(sql: Sql, withHidden: Effects): boolean {
   return calls(sql.effects, SESSION_LOCK) || (calls(withHidden, SESSION_LOCK) && !calls(withHidden, SESSION_UNLOCK))
 }
 
-function kindOf({ statements, kinds }: Sql): Kind {
+/** A cache, because each statement is asked for its kind several times. */
+const knownKinds = new WeakMap<Sql, Kind>()
+const kindOf = (sql: Sql): Kind => knownKinds.getOrInsertComputed(sql, findKind)
+
+function findKind({ statements, kinds }: Sql): Kind {
   const [first = 'other', ...rest] = kinds.map((kind, i) => (SETTING.test(statements[i]!) ? 'setting' : kind))
   const mayFollow = first === 'begin' ? 'setting' : first === 'other' && 'other'
   return rest.every((kind) => kind === mayFollow) ? first : 'unsupported'

@@ -2,6 +2,7 @@
 //
 // Three witnesses can know of such a write: the names that our own callers pass on (transactions/writers.ts), this
 // process (`SecondCalls`), and the database (`Witness`), which is asked only where the names are missing.
+import { Running } from '../common/running.ts'
 import type { ManagedTransaction } from '../transactions/transaction.ts'
 import type { Begun, BranchKey, Call } from './engine.ts'
 
@@ -13,7 +14,7 @@ export class SecondCalls {
    * By XID: the requests that have written in this process, until their branches are finished. This also covers
    * parallel calls, and callers that pass on no names of writers.
    */
-  readonly #writers = new Map<string, Set<ManagedTransaction>>()
+  readonly #writers = new Running<string, Set<ManagedTransaction>>()
 
   mustRefuse(call: ManagedTransaction): boolean {
     const { writers, xid } = call
@@ -23,7 +24,7 @@ export class SecondCalls {
   }
 
   hasWriter(xid: string): boolean {
-    return this.#writers.has(xid)
+    return this.#writers.get(xid) !== undefined
   }
 
   noteWrite(call: ManagedTransaction): void {

@@ -149,6 +149,7 @@ export class SessionState {
   }
 
   #settingsBeside(sender: object): [string, string | undefined][] {
+    if (this.#setters.size === 0) return []
     return [...this.#setters].flatMap(([one, { settings }]) => (one === sender ? [] : [...settings]))
   }
 

@@ -33,7 +33,7 @@ export class Effects {
   findRow: (() => Row | undefined) | undefined
 
   get tables(): string[] {
-    return ACCESSES.flatMap((access) => [...this[access]])
+    return [...this.reads, ...this.locks, ...this.inserts, ...this.changes]
   }
 
   get writes(): boolean {

@@ -62,6 +62,7 @@ export class Sql {
   #kinds: readonly Kind[] | undefined
   #effects: Effects | undefined
   #mayWriteRows: boolean | undefined
+  #savepoints: readonly SavepointUse[] | undefined
 
   constructor(text: string, dialect: Dialect) {
     this.text = text
@@ -97,7 +98,11 @@ export class Sql {
     return tokens && !second ? rowIn(tokens, table, column, values) : undefined
   }
 
-  get savepoints(): SavepointUse[] {
+  get savepoints(): readonly SavepointUse[] {
+    return (this.#savepoints ??= this.#findSavepoints())
+  }
+
+  #findSavepoints(): SavepointUse[] {
     if (!this.statements.some((one) => /^(savepoint|release|rollback)\b/i.test(one))) return []
     return tokensOf(this.#code).flatMap(([verb, ...rest]) =>
       verb === 'savepoint' || verb === 'release' || (verb === 'rollback' && rest.includes('to'))

@@ -4,7 +4,7 @@ import type { Dialect } from '../../../../plugin/client/databases/database.ts'
 import { ACCESSES, ANY_COLUMN, type Effects } from '../../../../plugin/client/databases/sql/effects.ts'
 import { readSql } from '../../../../plugin/client/databases/sql/sql.ts'
 import { isSelfContained } from '../../../../plugin/client/xa/aside.ts'
-import { Catalog, MAX_ABSENT_NAMES } from '../../../../plugin/client/xa/catalog.ts'
+import { Catalog, type Definition, MAX_ABSENT_NAMES } from '../../../../plugin/client/xa/catalog.ts'
 import { effectsOf, look } from './schema.ts'
 
 const SPELLINGS: Record<Dialect, Record<string, string>> = {
@@ -171,4 +171,18 @@ test('the columns that a statement can change', (t) => {
     'UPDATE a SET x := ? ORDER BY y, z LIMIT ?': false
   }))
     t.is(readSql(sql, 'mysql').effects.assigned.has(ANY_COLUMN), isOpen, sql)
+})
+
+test('a repeated statement gets the row of its own parameters, and the triggers that a migration has added', async (t) => {
+  const definitions: Definition[] = [['key', 'stock', 'id']]
+  const catalog = new Catalog('postgres', async () => [...definitions])
+  await catalog.load()
+  const sql = readSql('UPDATE stock SET free = 0 WHERE id = $1', 'postgres')
+  const [first, second] = [await catalog.effectsOf(sql, [1]), await catalog.effectsOf(sql, [2])]
+  t.is(summaryOf(second), 'changes stock')
+  t.deepEqual([first.findRow!(), second.findRow!()], [sql.rowOf('stock', 'id', [1]), sql.rowOf('stock', 'id', [2])])
+  t.notDeepEqual(first.findRow!(), second.findRow!())
+  definitions.push(['change', 'stock', 'INSERT INTO audit VALUES (1)'])
+  await catalog.load()
+  t.is(summaryOf(await catalog.effectsOf(sql, [1])), 'inserts audit; changes stock')
 })
