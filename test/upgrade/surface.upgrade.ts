@@ -12,9 +12,11 @@ const root = join(import.meta.dirname, '../..')
 
 /**
  * Only chance produces these: garbage collections, the kinds of open handles, what made a trace slow, and the latency of
- * a store, which is unknown until it was called in four different seconds.
+ * a store, which is unknown until it was called in four different seconds. The event loop's delay is unknown just
+ * after another scrape.
  */
-const BY_CHANCE = /^nodejs_(gc_duration_seconds_|active_\w+ type )|\.cause\.values\.|\.stores\[\]\.latencyMs: /
+const BY_CHANCE =
+  /^nodejs_(gc_duration_seconds_|active_\w+ type |eventloop_lag_\w+_seconds )|\.cause\.values\.|\.stores\[\]\.latencyMs: /
 /** These lists may still be empty: samples come after 10 s, and events when the automation acts. */
 const FILLED_LATER = /(\/api\/v1\/rates|\/cluster\/events)$/
 const isItemField = (word: string) => word.startsWith('.items[].')
