@@ -11,7 +11,7 @@ import type { Host, Program } from './hosts.ts'
 export const CALLS_PER_SECOND = 4
 const WORK_MS = 1_000
 /** The longest with which a begin gets a spare XID. */
-const TIMEOUT_MS = SPARE_LIMITS.timeout
+const TIMEOUT_MS: number = SPARE_LIMITS.timeout
 /** Java makes five attempts of 30 s each. */
 export const RECOVERY_MS = 240_000
 
