@@ -1,3 +1,4 @@
+// Values that the client keeps on other libraries' objects.
 import test from 'ava'
 import { attachment } from '../../../../plugin/client/common/attachment.ts'
 
