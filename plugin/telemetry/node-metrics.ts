@@ -1,38 +1,56 @@
 // The standard metrics of Node.js, from the Prometheus client: the event loop, memory and garbage collection.
 
+import { createHistogram } from 'node:perf_hooks'
 import { collectDefaultMetrics, type Gauge, type Registry } from '@prometheus-io/client'
 import { MAX_I32 } from '../../tc-core/base/limits.ts'
+import { backgroundClock, type Clock, every, systemRuntime } from '../../tc-core/base/runtime.ts'
+import { untraced } from '../../tc-core/base/untraced.ts'
 
-/** How often a timer measures the event loop's delay. The library's 10 ms would be most of an idle node's wake-ups. */
+/** How often a timer measures the event loop's delay. */
 const SAMPLE_MS = 100
 
-export function addNodeMetrics(registry: Registry): void {
+type Timers = Pick<Clock, 'timer' | 'steady'>
+
+export function addNodeMetrics(
+  registry: Registry,
+  clock: Timers = { ...backgroundClock, steady: systemRuntime.steady }
+): void {
+  // Neither of the client's two timers needs to run, because their metrics are removed or replaced below.
   collectDefaultMetrics({
     register: registry,
-    eventLoopMonitoringPrecision: SAMPLE_MS,
+    eventLoopMonitoringPrecision: MAX_I32,
     eventLoopUtilizationTimeout: MAX_I32
   })
   // The client puts the type into the names of its two metrics of utilization, which `promtool check metrics` refuses.
-  // So they are removed, and their timer need not run.
   for (const type of ['histogram', 'summary']) registry.removeSingleMetric(`nodejs_eventloop_utilization_${type}`)
-  correctDelays(registry)
+  measureDelays(registry, clock)
 }
 
 /**
- * The library reports the time between two samples, of which only what exceeds `SAMPLE_MS` is a delay. If there was no
- * sample since the last scrape, it reports a mean of NaN and a minimum of 292 years, so the values are left out then.
+ * Fills the client's gauges of the event loop's delay. Its own monitor wakes an idle process 100 times a second. With a
+ * longer period, it would count that period as a delay, and miss a stall that begins soon after a scrape.
  */
-function correctDelays(registry: Registry): void {
-  const gaugeOf = (statistic: string) => registry.getSingleMetric(`nodejs_eventloop_lag_${statistic}_seconds`) as Gauge
-  const readMean = gaugeOf('mean').get.bind(gaugeOf('mean'))
-  for (const statistic of ['min', 'max', 'mean', 'stddev', 'p50', 'p90', 'p99']) {
-    const gauge = gaugeOf(statistic)
-    const read = gauge.get.bind(gauge)
-    const period = statistic === 'stddev' ? 0 : SAMPLE_MS / 1_000
-    gauge.get = async () => {
-      const [metric, mean] = await Promise.all([read(), readMean()])
-      const values = Number.isNaN(mean.values[0]!.value) ? [] : metric.values
-      return { ...metric, values: values.map((one) => ({ ...one, value: Math.max(0, one.value - period) })) }
-    }
+function measureDelays(registry: Registry, clock: Timers): void {
+  const delays = createHistogram()
+  let tickedAt = clock.steady()
+  const tick = () => {
+    const now = clock.steady()
+    // The histogram takes only positive integers, here ns.
+    delays.record(Math.max(1, (now - tickedAt - SAMPLE_MS) * 1e6))
+    tickedAt = now
+  }
+  untraced(() => every(clock, SAMPLE_MS, tick))
+  const gaugeOf = (name: string) => registry.getSingleMetric(`nodejs_eventloop_lag_${name}`) as Gauge
+  // At a scrape, the client asks this one gauge to set all the others.
+  const first = gaugeOf('seconds') as Gauge & { collect(): void }
+  const { collect } = first
+  first.collect = () => {
+    collect()
+    const { count, min, max, mean, stddev } = delays
+    const [p50, p90, p99] = [delays.percentile(50), delays.percentile(90), delays.percentile(99)]
+    for (const [name, ns] of Object.entries({ min, max, mean, stddev, p50, p90, p99 }))
+      if (count > 0) gaugeOf(`${name}_seconds`).set(ns / 1e9)
+      else gaugeOf(`${name}_seconds`).remove()
+    delays.reset()
   }
 }

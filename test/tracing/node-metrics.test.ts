@@ -1,34 +1,35 @@
 // The delay of the event loop on the metrics page.
-import { type Gauge, Registry } from '@prometheus-io/client'
+import { Registry } from '@prometheus-io/client'
 import test from 'ava'
 import { addNodeMetrics } from '../../plugin/telemetry/node-metrics.ts'
+import { TestClock } from '../support/clock.ts'
 
-const STATISTIC = /^nodejs_eventloop_lag_(\w+)_seconds (.*)/gm
-const delaysOn = (page: string) => [...page.matchAll(STATISTIC)].map(([, name, value]) => `${name} ${value}`)
+function start() {
+  const [registry, clock] = [new Registry(), new TestClock()]
+  addNodeMetrics(registry, clock)
+  /** In whole ms, by statistic. */
+  const scrape = async () => {
+    const found = (await registry.metrics()).matchAll(/^nodejs_eventloop_lag_(\w+)_seconds (.*)/gm)
+    return Object.fromEntries(found.map(([, name, seconds]) => [name, Math.round(Number(seconds) * 1_000)]))
+  }
+  return { clock, scrape }
+}
 
-test('a delay that has not been measured has no value', async (t) => {
-  const registry = new Registry()
-  addNodeMetrics(registry)
-  const page = await registry.metrics()
-  t.deepEqual(delaysOn(page), [])
-  t.regex(page, /^# TYPE nodejs_eventloop_lag_p99_seconds gauge$/m)
+test('the period of the timer is no delay, and without a tick since the last scrape there is no value', async (t) => {
+  const { clock, scrape } = start()
+  t.deepEqual(await scrape(), {})
+  await clock.advance(300)
+  t.deepEqual(await scrape(), { min: 0, max: 0, mean: 0, stddev: 0, p50: 0, p90: 0, p99: 0 })
+  t.deepEqual(await scrape(), {})
 })
 
-test('the period of the timer is no delay', async (t) => {
-  const registry = new Registry()
-  addNodeMetrics(registry)
-  // This metric would replace the others' values with real ones.
-  registry.removeSingleMetric('nodejs_eventloop_lag_seconds')
-  const measured = { min: 0.099, max: 0.6, mean: 0.35, stddev: 0.25, p50: 0.1, p90: 0.6, p99: 0.6 }
-  for (const [name, value] of Object.entries(measured))
-    (registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as Gauge).set(value)
-  t.deepEqual(delaysOn(await registry.metrics()), [
-    'min 0',
-    'max 0.5',
-    `mean ${0.35 - 0.1}`,
-    'stddev 0.25',
-    'p50 0',
-    'p90 0.5',
-    'p99 0.5'
-  ])
+test('a stall that begins right after a scrape shows in the next one, and only there', async (t) => {
+  const { clock, scrape } = start()
+  await clock.advance(110)
+  await scrape()
+  clock.skip(290)
+  await clock.advance(150)
+  t.like(await scrape(), { min: 0, max: 200, p99: 200 })
+  await clock.advance(100)
+  t.like(await scrape(), { max: 0 })
 })
